@@ -144,6 +144,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
+    lapse::follow(app, config);
     tokio::spawn(erased(directory::review::run(app.clone())));
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));
@@ -210,7 +211,6 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
     accounts::warn_if_unused(app);
-    lapse::follow(app, config);
     if app.state().store_settings.durability == settings::Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {

@@ -34,10 +34,16 @@ pub(super) fn meant(name: &str) -> Option<&'static str> {
     let is_same = |other: &str| canonical(other) == words.concat();
     let listed = GUESSES.iter().find(|(_, guesses)| guesses.split(' ').any(is_same)).map(|(key, _)| *key);
     let of_image = VARIABLES.iter().find(|variable| is_same(variable.name.trim_start_matches("NACOS_")));
-    let has_words = |known: &&str| words.iter().all(|word| canonical(known).contains(word));
+    let has_words = |known: &&str| words.iter().all(|word| has_word(known, word));
     let similar: Vec<_> = names::all().filter(has_words).collect();
     // A single word such as `URL` says too little if several settings have it.
     let is_clear = words.len() > 1 || similar.len() == 1;
     let shortest = similar.into_iter().min_by_key(|known| known.len()).filter(|_| is_clear);
     listed.or(of_image.map(|variable| variable.key)).or(shortest)
+}
+
+/// Whether the name of a property contains `word`. A long word may have one typing error.
+fn has_word(property: &str, word: &str) -> bool {
+    let is_near = |part| word.len() > 5 && strsim::osa_distance(part, word) == 1;
+    canonical(property).contains(word) || property.split(['.', '-']).any(is_near)
 }

@@ -14,7 +14,7 @@ use crate::model::encoding;
 /// What begins a comment in other formats. Nobody who writes this in front of a property wants it to count.
 const OTHER_COMMENT_MARKS: [&str; 6] = ["//", ";", "/*", "<!--", "\u{ff03}", "\u{ff1b}"];
 /// Maximum size of a configuration file in bytes. Nobody writes a larger one, so a larger file must be something else.
-pub(super) const MAX_FILE_BYTES: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// One property of a file, such as `server.port=8848`.
 #[derive(Debug, PartialEq, Eq)]

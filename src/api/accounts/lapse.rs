@@ -17,7 +17,7 @@ use crate::store::datadir::layout::{AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS};
 const SWITCHES: [(&str, u8); 3] =
     [(ENABLED_KEY, ALL_AREAS), (CONSOLE_KEY, Area::Console as u8), (ADMIN_KEY, Area::Admin as u8)];
 
-/// Two sets of areas.
+/// What the settings say about a lapse. Each field is a set of areas.
 #[derive(Default, Clone, Copy)]
 pub(crate) struct Lapse {
     undecided: u8,
@@ -42,7 +42,7 @@ pub(crate) fn follow(app: &App, config: &Config) {
         && stored != Some(expected)
         && let Err(error) = dir.replace(AUTHENTICATION, |file| writeln!(file, "{expected}"))
     {
-        tracing::warn!(%error, "the file {AUTHENTICATION} can't be written, so the next start may not notice its loss");
+        tracing::warn!(%error, "the file {AUTHENTICATION} can't be written, so the next start may raise a wrong alert, or none");
     }
 }
 

@@ -137,3 +137,20 @@ fn forbid(settings: &Settings, key: SettingKey) -> Result<Resolved> {
     }
     Resolved::rows(vec![removal(key)])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_admin_from_outside_can_be_demoted_and_never_the_last_one() {
+        for (admins, user, is_allowed) in
+            [("nacos LDAP_a", "LDAP_a", true), ("nacos LDAP_a", "nacos", false), ("LDAP_a", "LDAP_a", false)]
+        {
+            let rows = admins.split(' ').map(|admin| (holding(ADMIN_ROLE, admin), Arc::new(Setting::Role(1))));
+            let settings = Settings::of(rows.collect::<Vec<_>>());
+            assert_eq!(delete_user(&settings, user).is_ok(), is_allowed, "{user} of {admins}");
+            assert_eq!(revoke(&settings, ADMIN_ROLE, Some(user)).is_ok(), is_allowed, "{user} of {admins}");
+        }
+    }
+}

@@ -108,3 +108,31 @@ fn members_are_checked_unless_somebody_says_otherwise() {
     assert!(!config.auth.check_peers);
     assert!(config.warnings[0].starts_with("nacre.cluster.check-peers=false: "), "{:?}", config.warnings);
 }
+
+#[test]
+fn a_guessed_variable_has_no_effect_and_gets_a_warning_with_the_right_name() {
+    let home = home_with("nacre.backup.keep=${NACRE_KEEP:5}");
+    for (name, value, advice) in [
+        ("NACRE_AUTH_ENABLED", "true", "NACOS_CORE_AUTH_ENABLED"),
+        ("NACRE_ENABLE_AUTH", "true", "NACOS_CORE_AUTH_ENABLED"),
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true", "NACOS_CORE_AUTH_ENABLED"),
+        ("NACRE_ADMIN_PASSWORD", "x", "NACRE_AUTH_ADMIN_PASSWORD"),
+        ("NACRE_PORT", "1", "SERVER_PORT"),
+        ("NACRE_HOME", "a", "NACOS_HOME"),
+        ("NACRE_DURABILTY", "off", "NACRE_STORE_DURABILITY"),
+        ("RNACOS_GRPC_PORT", "1", "NACRE_GRPC_PORT"),
+        ("RNACOS_HTTP_WORKERS", "1", "no such setting"),
+        ("NACRE_PORT", "tcp://10.0.0.1:8848", ""),
+        ("NACRE_AUTH_SERVICE_PORT_HTTP", "8848", ""),
+        ("RNACOS_PORT_8848_TCP_ADDR", "10.0.0.1", ""),
+        ("NACRE_PASSWORD", "x", ""),
+        ("NACRE_VERSION", "1", ""),
+        ("NACRE_KEEP", "1", ""),
+    ] {
+        let config = Config::load(&flags(&home), env(&[(name, value)])).unwrap();
+        let said = config.warnings.concat();
+        assert!(said.contains(advice) && said.contains(name) != advice.is_empty(), "{name}: {said}");
+        assert_eq!((config.port, config.auth.enabled), (8848, false));
+    }
+    assert!(refused("nacre.auth.enabled=true").ends_with("did you mean nacos.core.auth.enabled?"));
+}

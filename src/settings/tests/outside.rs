@@ -49,3 +49,13 @@ fn a_wrong_value_only_stops_a_node_that_would_use_it() {
         }
     }
 }
+
+#[test]
+fn a_second_userdn_only_names_the_account_if_there_is_no_other() {
+    for (first, reader) in [("nacos.core.auth.ldap.userDn=cn=a", "cn=a"), ("", "cn=b")] {
+        let config =
+            load(&format!("{ON}{first}\nnacos.core.auth.ldap.userdn=cn=b\nnacos.core.auth.ldap.password=x")).unwrap();
+        assert_eq!(OutsideSettings::of(&config).unwrap().ldap.unwrap().reader, reader);
+        assert_eq!(config.warnings.is_empty(), first.is_empty());
+    }
+}

@@ -64,3 +64,23 @@ fn wrong_certificates_and_keys_are_refused() {
     );
     assert!(with_key("a.pem").contains("a private key without a password, but it has none"));
 }
+
+#[test]
+fn a_joined_certificate_is_read_or_gets_a_warning() {
+    let home = home_with_files(FILES);
+    let file = home.path().join("a.pem");
+    let chain = fs::read_to_string(&file).unwrap();
+    let (first, second) = chain.split_at(chain.rfind("-----BEGIN").unwrap());
+    for (rest, count, warns) in [
+        (second.to_owned(), 2, false),
+        (format!(" \u{feff}{second}"), 2, false),
+        (format!("\n{second}").replace('\n', "\n# "), 1, false),
+        (format!("\n{}", second.replace("CERTIFICATE", "TRUSTED CERTIFICATE")), 1, true),
+        (format!("\n{}", &second[1..]), 1, true),
+    ] {
+        fs::write(&file, format!("{}{rest}", first.trim_end())).unwrap();
+        let config = Config::load(&flags(&home), []).unwrap();
+        assert_eq!(config.tls.chain().unwrap().len(), count, "{rest}");
+        assert_eq!(config.warnings.concat().contains("only 1 of the 2 certificates"), warns, "{rest}");
+    }
+}
