@@ -50,7 +50,8 @@ const MAX_VERIFIED: usize = 10_000;
 /// Longer tokens are verified each time, so that the remembered ones take little memory.
 const MAX_VERIFIED_BYTES: usize = 512;
 
-/// A part of the node for which logins can be required. Each value is one bit of a set.
+/// A part of the node for which logins can be required. Each value is one bit of a set. Such sets are stored and sent
+/// to peers, so the values must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Area {
     /// What applications use. If it needs logins, so do the other areas.

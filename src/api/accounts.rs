@@ -155,7 +155,8 @@ pub(crate) async fn log_in(app: &Arc<App>, attempt: &Attempt, address: IpAddr, p
     if purpose != Purpose::Token || !gets_stand_in(app, attempt) {
         return check.await;
     }
-    // No local user has this name, but the people of a directory get their real answers.
+    // Clients need no login, so an unknown name gets a token anyway. The directory is still asked: a right password gets
+    // a real token, and a known LDAP user is refused like a local one.
     if outsiders::servers(app).directory.is_some()
         && let Ok(Ok(checked)) = tokio::time::timeout(CLIENT_PATIENCE, check).await
         && (matches!(checked, Checked::Right(_)) || !directory::users_named(app, &attempt.user).is_empty())
@@ -332,6 +333,7 @@ pub(crate) async fn revoke(app: &App, admitted: &Admitted, role: Arc<str>, user:
 
 /// Fails if `user` would stay an admin at a member of an earlier release, which refuses to demote any admin.
 fn check_demotion(app: &App, user: &str) -> Result<()> {
+    // Members don't report their release, but only those since 0.6.0 send this field.
     let is_earlier = |link: &Link| link.pulse().is_some_and(|pulse| pulse.guarded.is_none());
     if app.registry.settings().is_granted_admin(user)
         && !is_permanent_admin(app, user)

@@ -9,7 +9,7 @@ const SET_SLOTS: usize = 1 << 15;
 
 /// Remembers checked passwords as digests, in a table of fixed size. Each digest has one possible slot, and overwrites
 /// an older digest in the same slot. So the table can't grow, however many passwords clients send. A password whose
-/// digest was overwritten is compared with its bcrypt hash again.
+/// digest was overwritten is checked again.
 ///
 /// The table is only created for the first digest, because most nodes have no logins.
 #[derive(Default)]

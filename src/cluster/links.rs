@@ -43,7 +43,7 @@ pub(crate) struct Pulse {
     pub(crate) awaits_clients: bool,
     /// The set of its areas that need a login (`auth::Area`). Releases before 0.6.0 don't send it.
     pub(crate) guarded: Option<u8>,
-    /// The heartbeats that it could not check lately (`registry::unchecked`).
+    /// The hash of each instance whose heartbeat it could not check, and that heartbeat's age in ms (`registry::unchecked`).
     pub(crate) unchecked: Vec<(u64, u64)>,
 }
 

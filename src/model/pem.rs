@@ -24,7 +24,7 @@ pub(crate) fn read(file: impl Read) -> io::Result<String> {
     Ok(text)
 }
 
-/// Counts the certificates that the author of a text means it to have, including damaged ones and those of other forms.
+/// Counts certificates by their BEGIN and END lines. Unlike the parser, this includes damaged ones and other forms.
 pub(crate) fn count_certificates(text: &str) -> usize {
     let is_mark = |line: &&str| line.contains(" CERTIFICATE") && !line.contains("REQUEST") || line.contains(" PKCS7");
     let marks: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).filter(is_mark).collect();

@@ -163,7 +163,7 @@ impl Directory {
         in_pattern.map_or(&self.settings.attribute, |(attribute, _)| attribute)
     }
 
-    /// Says for a remedy whose rights the searches have.
+    /// Returns who runs the searches, for a message that advises to give them read access.
     fn searcher(&self) -> String {
         match (&self.settings.pattern, &self.settings.password) {
             (Some(_), _) => "the person".to_owned(),
@@ -218,7 +218,8 @@ impl Directory {
         Ok(entry)
     }
 
-    /// Whether the directory has come back from an outage without any person. They have not all left in the meantime.
+    /// Whether the directory has come back from an outage without any person. It is then probably being restored, so a
+    /// missing person must not count as a leaver.
     async fn is_being_restored(&self, link: &Link<'_>) -> Result<bool, Failure> {
         if !self.is_down.load(Ordering::Relaxed) {
             return Ok(false);

@@ -23,7 +23,6 @@ impl Config {
 
     /// Returns the advice for a node that replaces a Nacos 2 or 3, unless the operator has already chosen.
     pub(crate) fn advice_after_nacos_2(&self) -> Option<&'static str> {
-        let setting = self.settings.iter().find(|setting| setting.key.name == V1_LIKE)?;
-        matches!(setting.source, Source::Default).then_some(ADVICE)
+        (!self.is_set(V1_LIKE)).then_some(ADVICE)
     }
 }

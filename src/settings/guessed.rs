@@ -6,7 +6,7 @@ use super::auth::{CONSOLE_KEY, ENABLED_KEY, IDENTITY_KEY, TTL_KEY, TYPE_KEY};
 use super::names::{self, VARIABLES, canonical};
 use super::{DATA_DIR_KEY, MEMBERS_KEY, outside};
 
-/// Each setting with the guesses for it whose words don't lead there. A guess is written without its prefix.
+/// The guesses that a search by words would miss, for each setting. `BIND` stands for `NACRE_BIND` and `RNACOS_BIND`.
 const GUESSES: [(&str, &str); 18] = [
     ("nacos.home", "HOME"),
     ("server.port", "PORT HTTP_PORT HTTP_CONSOLE_PORT"),

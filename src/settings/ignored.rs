@@ -328,7 +328,7 @@ fn advice_on_guess(name: &str) -> Option<String> {
         return None;
     }
     match guessed::meant(&name) {
-        Some(key) => Some(format!("the setting is {} ({key})", key.to_ascii_uppercase().replace(['.', '-'], "_"))),
+        Some(key) => Some(format!("the setting is {} ({key})", names::variable(key))),
         None => (is_of_rnacos || protects(&name)).then(|| "nacre has no such setting; --check-config lists all".into()),
     }
 }

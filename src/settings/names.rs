@@ -112,6 +112,11 @@ pub(super) fn canonical(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
+/// Returns the environment variable for a property, such as `SERVER_PORT` for `server.port`.
+pub(super) fn variable(key: &str) -> String {
+    key.to_ascii_uppercase().replace(['.', '-'], "_")
+}
+
 /// Whether a property with this name holds a secret. That includes those which only Nacos reads, such as `db.password`.
 pub(super) fn is_secret(name: &str) -> bool {
     let name = canonical(name);

@@ -44,7 +44,7 @@ fn row(key: &Key, comment: &str) -> String {
     let flag = flag_of(key);
     // The table has columns for these two remarks.
     let meaning = comment.trim_start_matches("Live. ").replace(&format!("Flag: {}.", flag.unwrap_or_default()), "");
-    let variable = key.name.to_uppercase().replace(['.', '-'], "_");
+    let variable = names::variable(key.name);
     let mut other_names: Vec<&str> = flag.into_iter().chain([variable.as_str()]).collect();
     other_names.extend(VARIABLES.iter().filter(|variable| variable.key == key.name).map(|variable| variable.name));
     other_names.extend(names::of(key.name).into_iter().filter(|name| *name != key.name));

@@ -54,7 +54,7 @@ pub(super) struct Shared {
     outage: Mutex<Option<(u64, Failure)>>,
     /// How long the directory took for the latest right password.
     latency: Mutex<Duration>,
-    watched: review::Watched,
+    rechecks: review::Rechecks,
 }
 
 impl Default for Shared {
@@ -66,7 +66,7 @@ impl Default for Shared {
             connections: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
             outage: Mutex::default(),
             latency: Mutex::default(),
-            watched: Mutex::default(),
+            rechecks: Mutex::default(),
         }
     }
 }

@@ -32,9 +32,11 @@ pub(crate) fn follow(app: &App, config: &Config) {
     let decided = SWITCHES.iter().filter(|(key, _)| config.is_set(key)).fold(guarded, |set, (_, areas)| set | areas);
     let stored = dir.read(AUTHENTICATION).ok().and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok());
     // Releases before 0.6.0 lack the file. Their keys show that there was authentication, but not for which area.
+    // So all areas count then, unless the settings decide about any of them.
     let has_trace = [AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS].iter().any(|name| dir.read(name).is_ok());
     let before = stored.unwrap_or(if has_trace && decided == 0 { ALL_AREAS } else { 0 });
     let undecided = ALL_AREAS & !decided;
+    // The set in memory counts too, because the file may not have been written.
     let expected = guarded | ((before | app.state().lapse.read().expected) & undecided);
     *app.state().lapse.write() = Lapse { undecided, expected };
     let is_worth_a_file = has_trace || expected != 0 && config.store.durability != Durability::Off;

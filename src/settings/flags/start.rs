@@ -7,7 +7,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use super::Flags;
 use crate::error::Result;
 use crate::model::configuration::Dialect;
-use crate::settings::{Config, Source};
+use crate::settings::Config;
 
 /// Flags of `nacre serve` that say what this start begins with, and for whom it is.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -44,7 +44,7 @@ impl StartFlags {
 impl Flags {
     /// Asks for free ports on the loopback address, unless `config` names others.
     pub(crate) fn local_unless_set(mut self, config: &Config) -> Self {
-        let is_unset = |name| config.settings.iter().any(|one| one.key.name == name && one.source == Source::Default);
+        let is_unset = |name| !config.is_set(name);
         if is_unset("server.port") {
             self.port = Some("0".into());
         }

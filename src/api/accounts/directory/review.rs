@@ -2,7 +2,7 @@
 //!
 //! Clients keep a token for hours, and a connection keeps its subscriptions without showing one again. So all users are
 //! reviewed at least twice in the life of a token. A directory that is being restored lacks people or groups for a while.
-//! So a user who has just lost a role or has been refused is *watched*, which means a review every few seconds.
+//! So a user who has just lost a role or has been refused gets a *recheck*, which is a review within seconds.
 
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
@@ -21,19 +21,20 @@ use crate::net::work_queue::permit;
 use crate::outside::directory::{Directory, folded};
 use crate::outside::{Cause, Failure, records};
 
-/// The longest time between two reviews of a user. A user who has lost a role is watched for this long.
+/// The longest time between two reviews of a user. A user who has lost a role gets rechecks for this long.
 const REVIEW: Duration = Duration::from_mins(10);
-/// The time between two reviews of a watched user, and during an outage.
+/// The time between two rechecks, and between two reviews during an outage.
 const RETRY: Duration = Duration::from_secs(10);
+/// The lines of the review share their log target with those of logins.
 const TARGET: &str = "nacre::api::accounts::directory";
 
-/// The watched users. Each is dropped with the first review after its time.
-pub(super) type Watched = Mutex<HashMap<Arc<str>, Instant>>;
+/// The users who get rechecks, and until when. A time in the past still gives one recheck.
+pub(super) type Rechecks = Mutex<HashMap<Arc<str>, Instant>>;
 
-/// Has a user who lacks a right looked up once more, in case the directory gives it by now.
+/// Plans one recheck for a user who was refused, because the directory may give the missing role by now.
 pub(in crate::api) fn note_refusal(app: &App, user: &Arc<str>) {
     if is_ldap_user(user) {
-        shared(app).watched.lock().entry(user.clone()).or_insert_with(Instant::now);
+        shared(app).rechecks.lock().entry(user.clone()).or_insert_with(Instant::now);
     }
 }
 
@@ -43,13 +44,13 @@ pub(crate) async fn run(app: Arc<App>) {
     loop {
         let interval = REVIEW.min(Duration::from_secs(app.auth.policy().tokens.ttl_s()) / 2);
         let begun = Instant::now();
-        let watched = shared(&app).watched.lock().keys().cloned().collect();
-        shared(&app).watched.lock().retain(|_, until| *until >= begun);
+        let rechecks = shared(&app).rechecks.lock().keys().cloned().collect();
+        shared(&app).rechecks.lock().retain(|_, until| *until >= begun);
         if let Some(directory) = servers(&app).directory {
             let is_recent =
                 last.as_ref().is_some_and(|(at, asked)| at.elapsed() < interval && Arc::ptr_eq(asked, &directory));
             if is_recent && outage(&app).is_none() {
-                Box::pin(review(&app, &directory, watched)).await;
+                Box::pin(review(&app, &directory, rechecks)).await;
             } else {
                 // Any name shows whether the directory works, also before the first login.
                 drop(Box::pin(ask(&app, &directory, ADMIN_USER, None)).await);
@@ -89,7 +90,7 @@ async fn review(app: &App, directory: &Directory, users: Vec<Arc<str>>) -> Optio
         }
         let Some(before) = changing() else { continue };
         if !before.loses_nothing_in(&update(before.clone())) {
-            shared(app).watched.lock().insert(user.clone(), Instant::now() + REVIEW);
+            shared(app).rechecks.lock().insert(user.clone(), Instant::now() + REVIEW);
         }
         let author = author("LDAP", Ipv4Addr::LOCALHOST.into());
         if let Err(error) = outsiders::store(app, &author, || user.to_string(), "", update).await {
