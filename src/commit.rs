@@ -169,6 +169,7 @@ enum Message {
     Request(Box<Request>),
     /// Asks for all rows of the registry.
     Rows(SyncSender<Vec<Row>>),
+    EndDowntime,
     Stop,
 }
 
@@ -310,6 +311,12 @@ impl Commit {
         &self.budget
     }
 
+    /// Says that the node can answer clients now. If it ends before this call, its downtime goes on.
+    pub(crate) fn end_downtime(&self) {
+        // Sending only fails if the thread has already ended.
+        let _ = self.queue.send(Message::EndDowntime);
+    }
+
     /// Stops the thread that carries out all changes, after it has carried out the commands in the queue. The thread
     /// also closes the store on disk.
     pub fn stop(&self) {
@@ -375,9 +382,11 @@ pub fn start(
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     start_feeding(registry, clock, (options, Ephemeral::Restore), (listeners, None), progress)
+        .inspect(|started| started.commit.end_downtime())
 }
 
-/// Like [`start`], but the committer also notes its changes in the `feed` of a journal.
+/// Like [`start`], but the committer also notes its changes in the `feed` of a journal, and the caller has to
+/// [end the downtime](Commit::end_downtime).
 pub(crate) fn start_feeding(
     registry: Arc<Registry>,
     clock: AwakeClock,
@@ -468,6 +477,10 @@ impl Committer {
                     self.commit(batch);
                 }
                 Ok(Message::Rows(answer)) => drop(answer.send(self.rows())),
+                Ok(Message::EndDowntime) => {
+                    self.store.prolong_downtime(false);
+                    self.look_after_store(Instant::now());
+                }
                 Ok(Message::Stop) | Err(RecvTimeoutError::Disconnected) => break,
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -477,13 +490,16 @@ impl Committer {
                 self.look_after_store(looked);
             }
         }
+        if let Err(error) = self.store.check_in_place() {
+            self.note_failure(&error);
+        }
         if let Some((_, pause)) = self.retry {
             // When the process ends, everything in memory is lost. So make a last attempt to replace the broken store.
             // The disk may have free space by now.
             self.mend(pause);
         }
         self.store.note_ahead(self.time.ahead_ms());
-        let stopped_ms = wall_now_ms();
+        let stopped_ms = self.store.closing_ms(wall_now_ms());
         restore::Unhealthy::write(&self.registry, &self.options.store, stopped_ms);
         self.store.close(self.registry.row_count() as u64, stopped_ms)
     }

@@ -23,6 +23,7 @@
 //! | `raft_log` | a second such log, with the entries, the vote and the snapshot of a member |
 //! | `budget` | keeps the space free that the next compaction needs |
 //! | `datadir` | owns the data folder: the names of all files, and the fence around them |
+//! | `token_key` | reads and writes the generated key that signs login tokens |
 //! | `codec` | turns rows into bytes and back |
 //! | `upgrade`, `format1` | convert a folder of the first release |
 //! | `tools` | the commands of `nacre store` |
@@ -50,6 +51,7 @@ mod report;
 mod targets;
 #[cfg(test)]
 mod tests;
+pub(crate) mod token_key;
 pub mod tools;
 pub(crate) mod upgrade;
 mod wal;
@@ -103,6 +105,10 @@ const CHECK_INTERVAL_MS: u64 = 1_000;
 /// damaged later, whole batches are lost. So small batches keep the loss small.
 const COPY_BATCH_BYTES: usize = 6_000;
 
+/// Ends every description of a damaged store. A lost batch may have held any row, also a removal.
+const AT_RISK: &str = "instances, services, namespaces, configurations, users, passwords and permissions may be missing \
+                       or outdated, so a deleted user or an old password may work again";
+
 /// An open store. It writes rows to the data folder, and the next start of the node restores them.
 #[derive(Debug)]
 pub struct Store {
@@ -130,6 +136,8 @@ struct Disk {
     /// When the time in the tail was last synced, in Unix ms.
     synced_alive_ms: u64,
     last_ending: Ending,
+    /// See [`Store::prolong_downtime`].
+    is_down: bool,
     wall_now_ms: u64,
 }
 
@@ -221,6 +229,7 @@ impl Store {
         });
         let (log, mut found, totals, last_batch) = opened?;
         found.damage.extend(old_damage);
+        name_risk(&mut found.damage);
         let checkpoint = found.checkpoint.filter(|checkpoint| checkpoint.alive_ms > 0);
         let report = RestoreReport {
             bytes: totals.bytes,
@@ -249,6 +258,7 @@ impl Store {
             is_buffering: false,
             rest_ms: 0,
             synced_alive_ms: 0,
+            is_down: false,
             wall_now_ms,
         };
         Ok((Self { options, stats, budget: Arc::new(DiskBudget::unmeasured()), disk: Some(disk) }, report))
@@ -349,7 +359,7 @@ impl Store {
     /// All nodes of a cluster share a clock. Stores by how many milliseconds the shared clock is ahead of this
     /// machine's clock. After a restart, the node continues with the same difference.
     pub fn note_ahead(&mut self, ahead_ms: u64) {
-        if let Some(disk) = &mut self.disk {
+        if let Some(disk) = self.disk.as_mut().filter(|disk| !disk.is_down) {
             disk.log.note_ahead(ahead_ms);
         }
     }
@@ -406,6 +416,11 @@ impl Store {
         })
     }
 
+    /// Fails like a write if a file of the log has just been found to be gone.
+    pub(crate) fn check_in_place(&mut self) -> Result<(), StoreError> {
+        self.disk.as_mut().filter(|disk| disk.log.is_writable()).map_or(Ok(()), |disk| disk.log.check_in_place())
+    }
+
     /// Writes all rows that still wait in memory to disk, and unlocks the data folder.
     ///
     /// # Errors
@@ -413,8 +428,10 @@ impl Store {
     pub fn close(mut self, rows: u64, wall_now_ms: u64) -> Result<()> {
         let Some(mut disk) = self.disk.take() else { return Ok(()) };
         let written = disk.write(WriteLevel::Synced, &self.stats);
-        disk.log.mark_running(false);
-        disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, written.is_ok());
+        if !disk.is_down {
+            disk.log.mark_running(false);
+            disk.log.note_alive(rows, disk.totals.rows, wall_now_ms, written.is_ok());
+        }
         disk.log.sync_checkpoint();
         disk.log.make_way();
         written.map_err(StoreError::into_error)
@@ -511,6 +528,13 @@ impl Disk {
         }
         self.pending.clear();
         Ok(moved_aside.into_iter().next())
+    }
+}
+
+/// Adds to the descriptions of `damage` in a store, if there are any, what it means for the data.
+fn name_risk(damage: &mut Vec<String>) {
+    if !damage.is_empty() {
+        damage.push(AT_RISK.to_owned());
     }
 }
 

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::{Error, Result};
+use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::node;
 use crate::settings::Config;
 use crate::store::tools::{self, Job, Owner};
@@ -84,7 +85,7 @@ pub enum StoreCommand {
         /// File from `nacre store export`, or - for standard input, or the folder data/naming of a Nacos server
         file: Option<PathBuf>,
         /// Import into a store that already has data. An imported entry replaces the stored entry with the same name.
-        /// A replaced text stays in the history
+        /// A replaced text stays in the history. The ephemeral instances of an old backup are skipped
         #[arg(long)]
         merge: bool,
     },
@@ -211,7 +212,10 @@ fn run(
             return Ok((if *json { json_of(&found)? } else { found.to_string() }, code));
         }
         StoreCommand::Export { despite_damage, .. } => tools::export(job, file, *despite_damage)?.to_string(),
-        StoreCommand::Import { merge, .. } => tools::import(job, file, *merge)?.to_string(),
+        StoreCommand::Import { merge: false, .. } => tools::import(job, file, false)?.to_string(),
+        StoreCommand::Import { merge: true, data, .. } => {
+            tools::import_within(job, file, true, max_downtime_ms(data.home.as_deref(), &job.dir))?.to_string()
+        }
         StoreCommand::Compact { .. } => match scratch {
             Some(scratch) => tools::compact_with_scratch(job, scratch)?.to_string(),
             None => tools::compact(job)?.to_string(),
@@ -219,6 +223,20 @@ fn run(
         StoreCommand::GoOnAlone { .. } => node::go_on_alone(&job.dir)?,
     };
     Ok((text, ExitCode::SUCCESS))
+}
+
+/// Returns the `nacre.restore.max-downtime-ms` of the node whose data are in `dir`. Without a `home`, its settings are
+/// looked for beside that folder, and then where a start would look.
+fn max_downtime_ms(home: Option<&Path>, dir: &Path) -> u64 {
+    let home = home.or(dir.parent().filter(|above| above.join("conf").is_dir() && !above.as_os_str().is_empty()));
+    Config::of_home(home.map(Path::to_owned)).map_or_else(
+        |error| {
+            // The rows can be merged all the same, also if this warning can't be shown.
+            let _ = writeln!(io::stderr(), "nacre: the merge uses the default settings: {}", error.message());
+            MAX_DOWNTIME_MS
+        },
+        |config| config.restore.max_downtime_ms,
+    )
 }
 
 fn json_of(found: &impl serde::Serialize) -> Result<String> {

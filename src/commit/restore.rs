@@ -63,6 +63,7 @@ pub(super) fn restore(
     };
     let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
     store.rest_within(options.max_downtime_ms);
+    store.prolong_downtime(true);
     report.downtime_ms = report.downtime_ms.map(|ms| store.last_ending().downtime_ms(ms, options.max_downtime_ms));
     let time = ClusterTime::ahead_by(options.node, lead_ms(registry, &report));
     time.see(last_us);

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
 
+/// The default of `nacre.restore.max-downtime-ms`.
+pub(crate) const MAX_DOWNTIME_MS: u64 = 300_000;
 /// After a restart, the node may have lost some instances. Their clients still send heartbeats, and the first ones
 /// arrive within this time in ms. Later heartbeats for unknown instances have other causes than the restart.
 const SETTLING_MS: u64 = 60_000;

@@ -1,14 +1,14 @@
 //! Prepares authentication: loads the key that signs login tokens, and creates the first administrator.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Write};
+use std::fs;
+use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::{new_password, token_keys};
 use crate::api::App;
@@ -17,15 +17,14 @@ use crate::auth::{Area, Auth, Options, password};
 use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
-use crate::model::encoding;
 use crate::os::rights;
 use crate::settings::Parsed;
 use crate::settings::outside::OutsideSettings;
 use crate::settings::{Config, Secret};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
+use crate::store::token_key::{self, KEY_BYTES};
 
-const KEY_BYTES: usize = 32;
 /// A password with fewer characters than this causes a warning.
 const GOOD_PASSWORD_CHARS: usize = 12;
 /// The members of a cluster check at this interval whether they should create the first administrator.
@@ -96,46 +95,24 @@ pub(super) fn identity(config: &Config) -> Option<(String, String)> {
 fn load_or_create_key(data_dir: &Path) -> Result<Vec<u8>> {
     let dir = DataDir::at(data_dir);
     let path = data_dir.join(TOKEN_KEY);
-    let fault = |what: &str| Error::Setup(format!("the token key in {}: {what}", path.display()));
-    match File::open(&path) {
-        // An operator may have put another key there since the start.
-        Ok(file) => read_key(file, &path).inspect(|_| dir.note_change(TOKEN_KEY)).map_err(|what| fault(&what)),
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            let key = password::random::<KEY_BYTES>()?;
-            let written = dir
-                .create_if_missing()
-                .and_then(|()| dir.replace(TOKEN_KEY, |file| writeln!(file, "{}", STANDARD.encode(key))));
-            written.map_err(|error| fault(&with_remedy(&error, data_dir)))?;
-            Ok(key.to_vec())
-        }
-        Err(error) => Err(fault(&with_remedy(&error, data_dir))),
+    let fault = |error| Error::Setup(format!("the token key in {}: {}", path.display(), with_remedy(&error, data_dir)));
+    let Some(key) = token_key::read(data_dir).map_err(fault)? else {
+        let key = password::random::<KEY_BYTES>()?;
+        dir.create_if_missing().and_then(|()| token_key::write(&dir, &key)).map_err(fault)?;
+        return Ok(key.to_vec());
+    };
+    // An operator may have put another key there since the start.
+    dir.note_change(TOKEN_KEY);
+    if rights::mode(&fs::metadata(&path).map_err(fault)?).is_some_and(|mode| mode & 0o077 != 0) {
+        let path = path.display();
+        tracing::warn!(%path, "other users can read or change the token key; run chmod 600 on the file");
     }
+    Ok(key)
 }
 
 /// Returns the key that this node has once generated, if it can be read.
 pub(super) fn stored_key(data_dir: &Path) -> Option<Vec<u8>> {
-    decode_key(File::open(data_dir.join(TOKEN_KEY)).ok()?).ok()
-}
-
-fn read_key(file: File, path: &Path) -> Result<Vec<u8>, String> {
-    let mode = rights::mode(&file.metadata().map_err(|error| error.to_string())?);
-    if mode.is_some_and(|mode| mode & 0o077 != 0) {
-        let path = path.display();
-        tracing::warn!(%path, "other users can read or change the token key; run chmod 600 on the file");
-    }
-    decode_key(file)
-}
-
-fn decode_key(file: File) -> Result<Vec<u8>, String> {
-    // Read at most 4 KiB, which is more than any key needs, because the file could be a very large one by mistake.
-    let text = encoding::read_text(file, 4_096).map_err(|error| error.to_string())?;
-    let key = STANDARD.decode(text.trim()).ok().filter(|key| key.len() >= KEY_BYTES);
-    key.ok_or_else(|| {
-        format!(
-            "the file must contain at least {KEY_BYTES} bytes in Base64. If you delete it, a new key is generated and all \
-             users must log in again"
-        )
-    })
+    token_key::read(data_dir).ok()?
 }
 
 /// Returns the password that the operator has given for the administrator, unless it is the default of Nacos.
@@ -250,8 +227,6 @@ fn warn_about_weak_password(given: Option<&str>, stored: Option<String>) {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     #[test]

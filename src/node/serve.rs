@@ -149,6 +149,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));
     tokio::spawn(erased(alarms::notifications::run(app.clone())));
+    app.commit.end_downtime();
     app.console.restart.serve(restore::wall_now_ms());
     if let Some(cluster) = &app.cluster {
         cluster.serve();

@@ -159,7 +159,10 @@ fn defaults_are_those_of_the_design() {
         compact_factor: 4,
     };
     assert_eq!(config.store, store);
-    assert_eq!(config.restore, RestoreSettings { max_downtime_ms: 300_000, peer_wait_ms: 1000 });
+    assert_eq!(
+        config.restore,
+        RestoreSettings { max_downtime_ms: crate::model::restart::MAX_DOWNTIME_MS, peer_wait_ms: 1000 }
+    );
     let cluster = ClusterSettings {
         max_failures: 3,
         dispatch_ms: 100,

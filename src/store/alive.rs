@@ -47,6 +47,19 @@ impl Store {
         self.disk.iter_mut().for_each(|disk| disk.rest_ms = lag_ms(max_downtime_ms).saturating_sub(NOTE_DISTANCE_MS));
     }
 
+    /// While `is_down`, the store keeps the times of the last run, because a start that serves nobody ends no downtime.
+    pub(crate) fn prolong_downtime(&mut self, is_down: bool) {
+        if let Some(disk) = &mut self.disk {
+            disk.is_down = is_down;
+            disk.last_check_ms = 0;
+        }
+    }
+
+    /// Returns the time from which the next start counts its downtime if the store is closed at `wall_now_ms`.
+    pub(crate) fn closing_ms(&self, wall_now_ms: u64) -> u64 {
+        self.disk.as_ref().filter(|disk| disk.is_down).map_or(wall_now_ms, |disk| disk.log.alive_ms())
+    }
+
     pub(crate) fn last_ending(&self) -> Ending {
         self.disk.as_ref().map(|disk| disk.last_ending).unwrap_or_default()
     }
@@ -60,6 +73,9 @@ impl Store {
 impl Disk {
     /// Notes that the node is running now, and holds so many `rows`.
     pub(super) fn note_running(&mut self, rows: u64) {
+        if self.is_down {
+            return;
+        }
         let must_sync = has_passed(self.synced_alive_ms, self.rest_ms, self.wall_now_ms);
         if must_sync || !self.log.note_rest(rows, self.wall_now_ms) {
             self.log.mark_running(true);

@@ -290,18 +290,31 @@ fn read(dir: &Path) -> Result<(Wal, Content, Option<String>)> {
     DataDir::at(dir).check().map_err(|error| Error::Setup(error.to_string()))?;
     let mut content = Content::default();
     let (log, found) = Wal::open(dir, |folder| content.replay(folder))?;
-    let damage = (!found.damage.is_empty()).then(|| found.damage.join("; "));
-    let gap = content.entries.keys().zip(content.entries.keys().skip(1)).find(|(one, next)| **one + 1 != **next);
-    let gap = gap.map(|(one, next)| format!("the entries between {one} and {next} are missing"));
-    Ok((log, content, damage.or(gap)))
+    Ok((log, content, (!found.damage.is_empty()).then(|| found.damage.join("; "))))
+}
+
+/// Describes the damage that a start would find in the Raft log in `dir` and in its snapshot. This changes nothing.
+pub(super) fn damage(dir: &Path) -> Result<Vec<String>> {
+    let folder = DataDir::at(dir);
+    let mut damage = Content::default().replay(&folder)?.damage;
+    let had_snapshot = dir.join(SNAPSHOT).exists();
+    match SnapshotStore::Folder(folder).open() {
+        Ok(None) if had_snapshot => damage.push(format!("its {SNAPSHOT} is damaged")),
+        Ok(_) => {}
+        Err(error) => damage.push(format!("its {SNAPSHOT} can't be read: {error}")),
+    }
+    Ok(damage)
 }
 
 impl Content {
     fn replay(&mut self, folder: &DataDir) -> Result<wal::WalReport> {
-        wal::read(folder, &mut |_, bytes| {
+        let mut found = wal::read(folder, &mut |_, bytes| {
             self.apply(codec::decode(bytes, MAX_BYTES)?);
             Ok(())
-        })
+        })?;
+        let gap = self.entries.keys().zip(self.entries.keys().skip(1)).find(|(one, next)| **one + 1 != **next);
+        found.damage.extend(gap.map(|(one, next)| format!("the entries between {one} and {next} are missing")));
+        Ok(found)
     }
 
     fn apply(&mut self, (remove, put, records): Stored) {

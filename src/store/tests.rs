@@ -1,6 +1,7 @@
 //! Tests of the store. They call the methods that the committer calls in a running node.
 
 mod compaction;
+mod copies;
 mod damage;
 mod failure;
 mod fence;
@@ -50,6 +51,9 @@ fn open_with(options: Options) -> Result<Opened> {
         apply(&mut content, &rows);
     };
     let (mut store, mut report) = Store::open(options, NOW_MS, &mut take, &|_| {})?;
+    if let Some(damage) = &mut report.damage {
+        *damage = damage.strip_suffix(&format!("; {AT_RISK}")).expect("the kinds of data at risk").to_owned();
+    }
     report.moved_aside = store.start_generation(&mut content.values().cloned())?;
     Ok(Opened { store, report, content })
 }

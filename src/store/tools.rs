@@ -34,7 +34,7 @@ pub use compact::{Compacted, compact, compact_with_scratch};
 pub use export::{Exported, export, export_rows};
 pub(crate) use format::Export;
 pub use import::{Imported, import};
-pub(crate) use import::{check_vacant, fill};
+pub(crate) use import::{check_vacant, fill, import_within};
 pub(crate) use incoming::{check_importable, check_row, rows_of_export};
 pub use inspect::{Inspection, inspect};
 pub(crate) use nacos::{nacos_cluster, nacos_instance, nacos_service};

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! The file `CURRENT` names the first generation of the log, and the file `tail` holds the number of the last
-//! synced batch. Two rules decide which batches count after a crash:
+//! synced batch and a list of the generations. Two rules decide which batches count after a crash:
 //!
 //! 1. **A batch counts only in the generation where its number belongs.** A refused batch may have reached the disk
 //!    nevertheless. The next generation reuses its number, which makes the leftover invalid. Until then the tail says
@@ -24,13 +24,14 @@
 //! A compaction begins a new generation, copies everything that is still valid to it, verifies the copy, and then calls
 //! [`Wal::drop_older`]. The older generations stay valid until then, so an interrupted compaction does no harm.
 //!
-//! This file opens the log, and begins and drops generations. [`append`] writes batches, [`reading`] reads them back,
-//! and [`remount`] reacts when the folder changes under the log.
+//! This file opens the log, and begins and drops generations. [`append`] writes batches, [`extent`] decides which
+//! generations count, [`reading`] reads them back, and [`remount`] reacts when the folder changes under the log.
 
 mod append;
 mod checkpoints;
 pub(super) mod compaction;
 mod draft;
+mod extent;
 pub(super) mod newest;
 pub(super) mod pending;
 pub(super) mod reader;
@@ -48,7 +49,7 @@ use self::sled::Engine;
 use super::datadir::fence::Fence;
 use super::datadir::layout::{self, BACKUP_SERIES, CONFIGURATIONS_MARK, COPY_MARK};
 use super::datadir::lock::Lock;
-use super::datadir::tail::{Checkpoint, Tail};
+use super::datadir::tail::{Checkpoint, GenerationList, Tail};
 use super::datadir::{Current, DataDir, explained, unusable};
 use super::{StoreError, format1, targets};
 use crate::error::Result;
@@ -93,6 +94,8 @@ pub(super) struct Wal {
     older: OlderGenerations,
     tail: Option<Arc<Tail>>,
     checkpoint: Checkpoint,
+    /// The generations that have batches, or are about to get the first one.
+    list: GenerationList,
     /// The checkpoint that [`note_alive`](Self::note_alive) has written last.
     noted: Checkpoint,
     synced_tail: u64,
@@ -122,6 +125,11 @@ impl Wal {
         let checkpoint = found.checkpoint.unwrap_or_default();
         let last = found.last.max(checkpoint.batch);
         let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };
+        let mut list = found.list.beginning_at(found.list.begin.max(1));
+        list.checksums.retain(|first, _| *first <= last);
+        // A stored list that lacks a generation would disown it as soon as the tail has its batches.
+        let covers_all = |stored: GenerationList| list.checksums.keys().all(|first| stored.has(*first));
+        let has_list = checkpoint.has_list && Tail::read_list(&folder.tail()).is_none_or(covers_all);
         let log = Self {
             folder,
             engine: None,
@@ -131,7 +139,8 @@ impl Wal {
             level: found.level.max(format::BASE),
             older,
             tail: None,
-            checkpoint: Checkpoint { batch: last, cut: last + 1, ..checkpoint },
+            checkpoint: Checkpoint { batch: last, cut: last + 1, has_list, ..checkpoint },
+            list,
             noted: Checkpoint::default(),
             synced_tail: last,
             fence,
@@ -157,6 +166,7 @@ impl Wal {
             self.lock = Lock::try_take(self.folder.path())?;
         }
         if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
+            self.checkpoint.has_list = false;
             self.mark_doubtful();
         }
         // An earlier process may have been killed before its last batches were on disk, so that only the operating
@@ -174,13 +184,14 @@ impl Wal {
         if free < MIN_FREE_BYTES {
             return Err(StoreError::NoSpace(format!("no space left on the device: {free} bytes are free")));
         }
+        self.store_list()?;
         self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
         let engine = self.fence.create(self.next, Engine::create)??;
         engine.insert_marker(format1::later_schema())?;
         self.open_tail()?;
+        self.store_list()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
-            let oldest = self.folder.generations().unwrap_or_default().first().copied().unwrap_or(self.next);
-            self.folder.set_current(oldest).map_err(|error| self.unwritable("CURRENT", &error))?;
+            self.folder.set_current(self.list.begin).map_err(|error| self.unwritable("CURRENT", &error))?;
         }
         self.first = self.next;
         self.engine = Some(engine);
@@ -204,21 +215,22 @@ impl Wal {
         free_bytes(self.folder.path()).is_ok_and(|free| free < MIN_FREE_BYTES)
     }
 
-    /// Removes folders that an interrupted start or compaction has left behind, because new folders will need their
-    /// names. Some of these folders may contain intact data that can't be used, because earlier data are missing. Such
-    /// a folder is renamed instead, so that people can recover the data.
+    /// Clears away the generations that the list lacks, because they would hide batches or need the name of a new one.
+    /// An interrupted start or compaction leaves some that hold nothing of value. The others are renamed, so that people
+    /// can recover their data.
     fn remove_stale_generations(&self) -> std::io::Result<()> {
-        for later in self.folder.generations().unwrap_or_default().into_iter().filter(|first| *first >= self.next) {
-            let reader = Reader::scan(&[self.folder.source(later)], 0);
-            if reader.is_ok_and(|mut reader| reader.last() <= self.next) {
-                self.fence.remove(later)?;
+        let is_stale = |first: &u64| *first >= self.list.begin && !self.list.has(*first);
+        for stale in self.folder.generations().unwrap_or_default().into_iter().filter(is_stale) {
+            let reader = Reader::scan(&[self.folder.source(stale)], 0);
+            if reader.is_ok_and(|mut reader| reader.last() == 0 || (stale == self.next && reader.last() == stale)) {
+                self.fence.remove(stale)?;
             } else {
-                let aside = self.fence.move_aside(later, self.checkpoint.alive_ms)?;
+                let aside = self.fence.move_aside(stale, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
                 tracing::error!(
                     target: targets::WAL,
                     moved_aside = %aside,
-                    "some batches follow a lost one, so they are kept but not used"
+                    "some batches follow a lost one or are from another store, so they are kept but not used"
                 );
             }
         }
@@ -317,17 +329,22 @@ impl Wal {
     }
 
     /// Makes the log begin with batch `first` and removes all older folders, because the newest one has a copy of all
-    /// valid data. Damaged folders are renamed and not removed, and their new paths are returned. It does no harm if an
-    /// old folder can't be removed, because newer rows replace its rows.
+    /// valid data. Damaged folders are renamed and not removed, and their new paths are returned. An old folder that
+    /// stays does no harm, because it is no part of the log.
     ///
     /// # Errors
-    /// The reason why the file `CURRENT` can't be written. Nothing has been removed then.
+    /// The reason why the tail or `CURRENT` can't be written. Nothing has been removed then.
     pub(super) fn drop_older(&mut self, first: u64, wall_now_ms: u64) -> Result<Vec<PathBuf>, StoreError> {
         // The older folders will be removed now, so the newest folder will have the only copy of the data. First sync
         // the file `tail`, which holds the number of the last batch. If this copy loses batches, the next start then
         // notices it.
         self.sync_tail();
-        self.folder.set_current(first).map_err(|error| StoreError::because("CURRENT can't be written", &error))?;
+        let shorter = self.list.beginning_at(first);
+        let longer = std::mem::replace(&mut self.list, shorter);
+        let switched = self.store_list().and_then(|()| {
+            self.folder.set_current(first).map_err(|error| StoreError::because("CURRENT can't be written", &error))
+        });
+        switched.inspect_err(|_| self.list = longer)?;
         self.forget_copy();
         let mut aside = Vec::new();
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
@@ -336,8 +353,8 @@ impl Wal {
                 OlderGenerations::Sound | OlderGenerations::Doubtful => self.fence.remove(older),
             };
             if let Err(error) = gone {
-                // This folder remains, so keep the newer ones too. They may record that some rows in this folder were
-                // removed. Without these records, the next start would restore the removed rows.
+                // This folder remains, so keep the newer ones too. They may record that some of its rows were removed,
+                // which a recovery from damage and the releases up to 0.5.0 need to know.
                 tracing::warn!(
                     target: targets::WAL,
                     "{} is no longer needed but can't be removed: {error}",

@@ -1,5 +1,6 @@
 //! Tests of `nacre store` with the data of a real node.
 
+mod ages;
 mod backups;
 pub(crate) mod configurations;
 mod full_disk;

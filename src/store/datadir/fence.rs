@@ -108,9 +108,9 @@ pub(super) fn check(path: &Path) -> io::Result<()> {
     })
 }
 
-/// Describes a folder whose files are gone.
-pub(in crate::store) fn vanished(dir: &Path) -> String {
-    format!("{} has vanished or was replaced", dir.display())
+/// Describes a file or a folder that is gone.
+pub(in crate::store) fn vanished(path: &Path) -> String {
+    format!("{} has vanished or was replaced", path.display())
 }
 
 impl Fence {

@@ -5,14 +5,17 @@
 //! file back first. A power cut would then look like damage.
 //!
 //! The file has two slots of 80 bytes, which are written alternately. If a crash interrupts a write, the other slot is
-//! still valid. The file never grows, so it can be written even when the disk is full. Between the slots lies the
+//! still valid. The slots never move, so they can be written even when the disk is full. Between them lies the
 //! *signature* of the run that has opened the file. It only serves that run to recognize its files after a remount.
+//! After them comes the [`list`] of the log's generations.
 //!
 //! A node at rest seldom writes the file. In between, a [`LivenessMark`] says for how long the newer slot has stayed
 //! true.
 
+mod list;
+
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use parking_lot::Mutex;
@@ -20,6 +23,7 @@ use parking_lot::Mutex;
 use crate::os::files::{AtOffset, is_same_file};
 use crate::os::liveness::LivenessMark;
 use crate::os::sync::{sync_content, sync_file, sync_folder};
+pub(in crate::store) use list::GenerationList;
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
@@ -28,9 +32,11 @@ const SLOT_BYTES: usize = 80;
 /// of them.
 const SLOT_DISTANCE: u64 = 512;
 const SIGNATURE_AT: u64 = 256;
-/// These letters follow the checksum of a slot if their flags are set. Releases up to 0.4.0 ignore them and write zeros.
+const LIST_AT: u64 = 1_024;
+/// These letters follow the checksum of a slot if their flags are set. A release writes zeros for those that it doesn't know.
 const RUNNING: u8 = b'R';
 const HAS_NOTE: u8 = b'N';
+const HAS_LIST: u8 = b'L';
 
 /// The content of the file `tail`. It says where the log ends and when the node was last running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -58,6 +64,8 @@ pub(in crate::store) struct Checkpoint {
     pub(in crate::store) is_running: bool,
     /// See [`Store::vouch_for_note`](crate::store::Store::vouch_for_note).
     pub(in crate::store) has_note: bool,
+    /// Whether the [`GenerationList`] counts. Releases up to 0.5.0 leave it outdated, and clear this flag.
+    pub(in crate::store) has_list: bool,
 }
 
 /// The result of reading the file `tail`, which says where the log ends.
@@ -66,6 +74,15 @@ pub(in crate::store) enum TailState {
     Missing,
     Unreadable,
     Valid(Checkpoint),
+}
+
+impl TailState {
+    pub(in crate::store) fn valid(self) -> Option<Checkpoint> {
+        match self {
+            Self::Valid(checkpoint) => Some(checkpoint),
+            Self::Missing | Self::Unreadable => None,
+        }
+    }
 }
 
 /// The open file `tail`, which says where the log ends.
@@ -104,6 +121,14 @@ impl Tail {
             Err(error) if error.kind() == io::ErrorKind::NotFound => TailState::Missing,
             Err(_) => TailState::Unreadable,
         }
+    }
+
+    /// Reads the list in the file at `path`. Returns `None` if it is missing or damaged.
+    pub(in crate::store) fn read_list(path: &Path) -> Option<GenerationList> {
+        let mut file = File::open(path).ok()?;
+        let mut bytes = Vec::new();
+        file.seek(SeekFrom::Start(LIST_AT)).and_then(|_| file.read_to_end(&mut bytes)).ok()?;
+        GenerationList::decode(&bytes)
     }
 
     /// Opens or creates the file `tail` at `path` and writes `checkpoint` to it. The file holds two copies, so that one
@@ -149,6 +174,16 @@ impl Tail {
         result
     }
 
+    /// Replaces the list, and returns when it is on disk. A file that [is overwritten](Self::is_overwritten) stays as it is.
+    pub(in crate::store) fn write_list(&self, list: &GenerationList) -> io::Result<()> {
+        let bytes = list.encode();
+        let mut found = vec![0; bytes.len()];
+        if (self.file.read_all_at(&mut found, LIST_AT).is_ok() && found == bytes) || self.is_overwritten() {
+            return Ok(());
+        }
+        self.file.write_whole_at(&bytes, LIST_AT).and_then(|()| self.sync())
+    }
+
     /// Notes that the last checkpoint is still true and complete at `now_ms`, without writing to the file, whose path is
     /// `path`. Returns `false` if that is not possible.
     pub(in crate::store) fn prolong(&self, path: &Path, now_ms: u64) -> bool {
@@ -180,7 +215,9 @@ impl Tail {
         let mut pairs = written.slots.into_iter().zip(slots(&self.file));
         drop(written);
         // The checksum doesn't cover the flags, so damage can change them.
-        let checked = |(count, checkpoint)| (count, Checkpoint { is_running: false, has_note: false, ..checkpoint });
+        let checked = |(count, checkpoint)| {
+            (count, Checkpoint { is_running: false, has_note: false, has_list: false, ..checkpoint })
+        };
         // A disk that has lost a write also shows other content, but then it fails the sync.
         pairs.any(|(own, found)| own.zip(found).is_some_and(|(own, found)| checked(own) != checked(found)))
             && self.sync().is_ok()
@@ -217,7 +254,8 @@ fn slot_body(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
 fn encode(count: u64, checkpoint: &Checkpoint) -> Vec<u8> {
     let mut slot = slot_body(count, checkpoint);
     slot.extend(crc32fast::hash(&slot).to_be_bytes());
-    slot.extend([RUNNING * u8::from(checkpoint.is_running), HAS_NOTE * u8::from(checkpoint.has_note)]);
+    let flags = [(RUNNING, checkpoint.is_running), (HAS_NOTE, checkpoint.has_note), (HAS_LIST, checkpoint.has_list)];
+    slot.extend(flags.map(|(letter, is_set)| letter * u8::from(is_set)));
     slot.resize(SLOT_BYTES, 0);
     slot
 }
@@ -240,6 +278,7 @@ fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Checkpoint)> {
         ahead_ms: numbers.next()?,
         is_running: flags.first() == Some(&RUNNING),
         has_note: flags.get(1) == Some(&HAS_NOTE),
+        has_list: flags.get(2) == Some(&HAS_LIST),
     };
     Some((count, checkpoint))
 }

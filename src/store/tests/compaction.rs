@@ -6,7 +6,7 @@ use crate::store::wal::compaction::MAX_GENERATIONS;
 
 /// Runs a whole compaction, which rewrites the log without outdated rows. `content` are the rows that the node holds in
 /// memory, and `change` is called after each step.
-fn compact(store: &mut Store, content: &mut Content, mut change: impl FnMut(&mut Store, &mut Content)) {
+pub(super) fn compact(store: &mut Store, content: &mut Content, mut change: impl FnMut(&mut Store, &mut Content)) {
     let mut keys = content.keys().cloned().collect::<Vec<_>>().into_iter();
     loop {
         let mut rows = keys.by_ref().filter_map(|key| content.get(&key).cloned());
@@ -18,7 +18,7 @@ fn compact(store: &mut Store, content: &mut Content, mut change: impl FnMut(&mut
 }
 
 /// Waits until the store has verified the copy and removed the older files.
-fn conclude(store: &mut Store, now_ms: u64) {
+pub(super) fn conclude(store: &mut Store, now_ms: u64) {
     let before = count(&store.stats().compactions);
     while count(&store.stats().compactions) == before {
         tick(store, now_ms);

@@ -112,7 +112,7 @@ fn damage_is_reported_until_a_copy_has_been_written() {
     assert_eq!(reports[0], reports[1]);
     refuse_new(dir.path(), false);
     let opened = open(dir.path());
-    assert_eq!(opened.report.damage.as_ref(), Some(&reports[0]));
+    assert!(reports[0].starts_with(opened.report.damage.as_ref().unwrap()));
     assert_reported_once(opened, dir.path());
 }
 

@@ -122,8 +122,6 @@ fn after_a_failed_sync_and_a_power_cut_everything_new_counts() {
         }
         let left = image(dir.path());
         fs::copy(synced.path().join("store-000001/db"), left.path().join("store-000001/db")).unwrap();
-        let tail = if is_mending { synced.path() } else { dir.path() };
-        fs::copy(tail.join("tail"), left.path().join("tail")).unwrap();
         let (mut log, found, _) = begin(left.path());
         assert_eq!((found.last, found.damage), (1, vec![]));
         (0..9).for_each(|at| settle(&mut log, &format!("new {at}")));

@@ -14,7 +14,7 @@ use crate::model::plural::counted;
 use crate::model::{Row, format};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
-use crate::store::replace_file;
+use crate::store::{replace_file, token_key};
 
 const MISSING_KEY: &str = "the export lacks the key of the tokens, so a restore locks running clients out";
 
@@ -47,7 +47,7 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
         reading.rows.apply(Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(reading::wall_now_ms() * 1_000))));
     }
     // A user who may read the rows but not the key still gets a backup.
-    let key = token_key(&job.dir);
+    let key = key_of(&job.dir);
     let behind = behind::note(&job.dir, &reading);
     let (rows, alive_ms) = (reading.rows.len(), reading.found.checkpoint.map(|checkpoint| checkpoint.alive_ms));
     let export =
@@ -69,23 +69,17 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     Ok(Exported { rows, to, left_out, missing_key: key.err(), behind })
 }
 
-/// Returns the content of the file with the generated key for tokens, or `None` if `dir` has no such file.
-pub(super) fn token_key(dir: &Path) -> Result<Option<String>> {
-    let path = dir.join(TOKEN_KEY);
-    match fs::read_to_string(&path) {
-        Ok(text) => Ok(Some(text.trim().to_owned())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Error::Storage(format!("{} can't be read: {error}", path.display()))),
-    }
-}
-
-/// Like [`token_key`], for a running node whose folder may be away or hold another store.
-fn key_of_node(dir: &Path) -> Result<Option<String>> {
-    if DataDir::at(dir).check().is_ok() {
-        return token_key(dir);
-    }
-    let own = DataDir::at(dir).read_own(TOKEN_KEY).map_err(|error| Error::Storage(error.to_string()))?;
-    Ok(own.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned()))
+/// Returns the generated key for tokens, or `None` if `dir` has none. The folder of a running node may be away or hold
+/// another store, and its own key counts then.
+fn key_of(dir: &Path) -> Result<Option<String>> {
+    let folder = DataDir::at(dir);
+    let key = match folder.check() {
+        Ok(()) => token_key::read(dir),
+        Err(_) => folder.read_own(TOKEN_KEY).and_then(|own| own.as_deref().map(token_key::decode).transpose()),
+    };
+    let key =
+        key.map_err(|error| Error::Storage(format!("{} can't be read: {error}", dir.join(TOKEN_KEY).display())))?;
+    Ok(key.as_deref().map(token_key::encode))
 }
 
 /// Writes `rows` to the file `path` as lines of JSON. People can read this file, and [`import()`](super::import()) can
@@ -102,7 +96,7 @@ impl Export {
     /// Returns the export of the `rows` that a running node has now, with the key of the tokens in `key_dir`.
     pub(crate) fn of_node(rows: Vec<Row>, is_member: bool, key_dir: Option<&Path>) -> Self {
         // If the disk is failing, a backup without the key is much better than none.
-        let key = key_dir.map_or(Ok(None), key_of_node).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
+        let key = key_dir.map_or(Ok(None), key_of).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
         let behind = is_member.then(|| behind::of_member(rows.iter())).flatten();
         Self::new(rows, Some(reading::wall_now_ms()), key.unwrap_or_default(), behind)
     }

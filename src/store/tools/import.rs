@@ -1,10 +1,8 @@
 //! Imports rows into a store, either from an [`export`](super::export()) or from the persistent data of a Nacos server.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::{fmt, fs};
+use std::{fmt, fs, io};
 
-use super::export::token_key;
 use super::format::HeaderRead;
 use super::incoming::{self, OnRow};
 use super::index::Index;
@@ -16,10 +14,11 @@ use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
 use crate::model::plural::counted;
+use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
 use crate::store::wal::{self, Wal};
-use crate::store::{codec, format1, upgrade};
+use crate::store::{codec, format1, token_key, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -30,8 +29,8 @@ pub struct Imported {
     rows: u64,
     /// True when the rows came from the data folder of a Nacos server.
     from_nacos: bool,
-    /// True when the folder has another key for tokens than the export.
-    kept_own_key: bool,
+    /// Why the tokens of the exported node are not valid in the folder.
+    other_key: Option<&'static str>,
     /// What a merge has replaced or brought back, one line each.
     changes: Vec<String>,
     /// Why the export may lack changes that its cluster had acknowledged.
@@ -43,7 +42,8 @@ pub struct Imported {
 ///
 /// The data folder must be empty unless `merge` is set. With `merge`, an imported row replaces the existing row with
 /// the same key, and a replaced text stays in the history. If the folder belongs to a member of a cluster, the import
-/// must not change any of the data that the members agree on through Raft.
+/// must not change any of the data that the members agree on through Raft. A merge skips the ephemeral instances of an
+/// export that is over five minutes older than the store.
 ///
 /// Every row is checked. Either all of them are imported or none, also if the process is killed.
 ///
@@ -53,19 +53,26 @@ pub struct Imported {
 /// - [`Error::Input`] when `from` contains an invalid row. The text names the line or file.
 /// - [`Error::Storage`] when the existing store is damaged or the disk is full.
 pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Imported> {
+    import_within(job, from, merge, MAX_DOWNTIME_MS)
+}
+
+/// Like [`import`], for a node with this `nacre.restore.max-downtime-ms`.
+pub(crate) fn import_within(job: &Job<'_>, from: Option<&Path>, merge: bool, max_downtime_ms: u64) -> Result<Imported> {
     let imported = if format1::is_in(&job.dir) {
         // Opening such a folder converts it. That waits until the input is checked, so that a refusal changes nothing.
         let old = reading::read(job)?;
         check_sound(&old.found.damage)?;
         check_mergeable(job, old.rows.len(), merge)?;
         let mut rows = Vec::new();
-        let header = incoming::read(job, from, &mut |row| {
-            rows.push(row);
+        let header = incoming::read(job, from, &mut |row, backup_ms| {
+            rows.push((row, backup_ms));
             Ok(())
         })?;
-        Target::open(job)?.add(job, |on_row| rows.into_iter().try_for_each(on_row).map(|()| header))?
+        Target::open(job, max_downtime_ms)?.add(job, |on_row| {
+            rows.into_iter().try_for_each(|(row, backup_ms)| on_row(row, backup_ms)).map(|()| header)
+        })?
     } else {
-        let target = Target::open(job)?;
+        let target = Target::open(job, max_downtime_ms)?;
         check_mergeable(job, target.stored.count(), merge)?;
         target.add(job, |on_row| incoming::read(job, from, on_row))?
     };
@@ -80,11 +87,12 @@ struct Target {
     stored: Index,
     /// When a node last ran on the stored rows, in Unix ms.
     alive_ms: Option<u64>,
+    max_downtime_ms: u64,
     is_new_folder: bool,
 }
 
 impl Target {
-    fn open(job: &Job<'_>) -> Result<Self> {
+    fn open(job: &Job<'_>, max_downtime_ms: u64) -> Result<Self> {
         let is_new_folder = !job.dir.exists();
         check_sound(&upgrade::run(&job.dir, &|at| (job.progress)("reading rows", at.rows, at.expected_rows))?)?;
         let (mut stored, mut read_rows) = (Index::default(), 0_usize);
@@ -102,7 +110,7 @@ impl Target {
         check_sound(&found.damage)?;
         let alive_ms =
             found.checkpoint.map(|checkpoint| checkpoint.alive_ms).filter(|ms| *ms > 0 && stored.count() > 0);
-        Ok(Self { log, stored, alive_ms, is_new_folder })
+        Ok(Self { log, stored, alive_ms, max_downtime_ms, is_new_folder })
     }
 
     /// Stores the rows that `read` passes on, all or none. The result doesn't say where they came from.
@@ -129,12 +137,15 @@ impl Target {
         let failed = |why| Error::Storage(format!("nothing was imported into {}: {why}", job.dir.display()));
         let (stored, mut draft) = (&self.stored, self.log.begin_draft().map_err(failed)?);
         let (mut rows, mut kinds, mut agreed_changes) = (stored.count(), Counts::new(), 0);
-        let mut merge = (rows > 0).then(|| Merge::new(stored));
+        let mut merge = (rows > 0).then(|| Merge::new(stored, self.alive_ms, self.max_downtime_ms));
         let mut push = |row: Row| {
             rows += u64::from(!stored.has(&row.key()));
             draft.push(&row).map_err(failed)
         };
-        let header = read(&mut |row| {
+        let header = read(&mut |row, backup_ms| {
+            if merge.as_mut().is_some_and(|merge| merge.skips(&row, backup_ms)) {
+                return Ok(());
+            }
             count(&mut kinds, &row);
             agreed_changes += u64::from(RowKind::of(&row).is_agreed() && !stored.has_same(&row));
             if merge.as_mut().is_none_or(|merge| merge.lets_pass(&row)) { push(row) } else { Ok(()) }
@@ -145,18 +156,19 @@ impl Target {
 
         let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
         let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
-        let (alive_ms, mut kept_own_key) = (self.alive_ms.or(alive_ms).unwrap_or_else(wall_now_ms), false);
+        let alive_ms = self.alive_ms.or(alive_ms).unwrap_or_else(wall_now_ms);
+        let mut other_key = None;
         let prepare = || {
             if let Some(key) = key {
-                let has_key = restore_key(&job.dir, &key, stored.count() == 0);
-                kept_own_key = !has_key.map_err(|error| error.message().to_owned())?;
+                let unusable = |error| format!("{} can't be used: {error}", job.dir.join(TOKEN_KEY).display());
+                other_key = restore_key(&job.dir, &key, stored.count() == 0).map_err(unusable)?;
             }
             (job.progress)("finishing", 0, None);
             Ok(())
         };
         (job.progress)("reading the rows back", 0, None);
         self.log.adopt(draft, (rows, alive_ms), prepare).map_err(failed)?;
-        Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, kept_own_key, changes, behind })
+        Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, other_key, changes, behind })
     }
 }
 
@@ -183,23 +195,23 @@ fn occupied(job: &Job<'_>) -> Error {
 /// Writes `rows` into the vacant folder of `job`, all or none. They must have passed [`incoming::check_row`].
 pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
     check_vacant(job)?;
-    let target = Target::open(job)?;
+    let target = Target::open(job, MAX_DOWNTIME_MS)?;
     if target.stored.count() > 0 {
         return Err(occupied(job));
     }
     (job.progress)("writing rows", 0, None);
-    target.add(job, |on_row| rows.into_iter().try_for_each(on_row).map(|()| None)).map(drop)
+    target.add(job, |on_row| rows.into_iter().try_for_each(|row| on_row(row, None)).map(|()| None)).map(drop)
 }
 
 /// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
-/// rely on. Returns whether the folder has `key` afterwards.
-fn restore_key(dir: &Path, key: &str, is_empty: bool) -> Result<bool> {
-    if !is_empty && let Some(own) = token_key(dir)? {
-        return Ok(own == key);
+/// rely on. Returns the reason if the folder doesn't have `key` afterwards.
+fn restore_key(dir: &Path, key: &str, is_empty: bool) -> io::Result<Option<&'static str>> {
+    // Releases up to 0.5.0 export a damaged key too, with which no node would start.
+    let Ok(key) = token_key::decode(key.as_bytes()) else { return Ok(Some("the key in the backup is damaged")) };
+    if !is_empty && let Some(own) = token_key::read(dir)? {
+        return Ok((own != key).then_some("the folder keeps its own key"));
     }
-    let path = dir.join(TOKEN_KEY);
-    let written = DataDir::at(dir).replace(TOKEN_KEY, |file| writeln!(file, "{key}"));
-    written.map(|()| true).map_err(|error| Error::Storage(format!("{} can't be written: {error}", path.display())))
+    token_key::write(&DataDir::at(dir), &key).map(|()| None)
 }
 
 /// Fails unless a store with this many `rows` can take an import.
@@ -236,8 +248,8 @@ impl fmt::Display for Imported {
         )?;
         self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name_for(*rows)))?;
         self.changes.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "{line}"))?;
-        if self.kept_own_key {
-            writeln!(f, "the folder keeps its own key, so tokens of the exported node are not valid here")?;
+        if let Some(why) = self.other_key {
+            writeln!(f, "{why}, so tokens of the exported node are not valid here")?;
         }
         if self.from_nacos { f.write_str(nacos::NO_NAMESPACE_NAMES) } else { Ok(()) }
     }

@@ -20,13 +20,14 @@ use crate::store::{check_size, codec};
 /// Longest line in bytes that an import accepts. A row has at most 64 KiB, and its JSON can be up to six times as long.
 pub(super) const MAX_LINE_BYTES: u64 = 1 << 20;
 
-/// Receives each row that has passed its checks. Only the end of an export shows whether the rows are the right ones.
-pub(super) type OnRow<'a> = dyn FnMut(Row) -> Result<()> + 'a;
+/// Receives each row that has passed its checks, and when its node last ran according to the export, in Unix ms. Only
+/// the end of an export shows whether the rows are the right ones.
+pub(super) type OnRow<'a> = dyn FnMut(Row, Option<u64>) -> Result<()> + 'a;
 
 /// Reads and checks the rows in `from`, which has the same meaning as for [`import`](super::import()). Returns the
 /// first line of an export.
 pub(super) fn read(job: &Job<'_>, from: Option<&Path>, on_row: &mut OnRow<'_>) -> Result<Option<HeaderRead>> {
-    let mut incoming = IncomingRows { seen: HashSet::default(), on_row, job };
+    let mut incoming = IncomingRows { seen: HashSet::default(), alive_ms: None, on_row, job };
     let header = match from {
         Some(path) if path.is_dir() => {
             nacos::read(path, &mut |row, place| incoming.take(row, place))?;
@@ -52,18 +53,18 @@ fn unreadable(name: &dyn fmt::Display, error: &io::Error) -> Error {
 
 /// Fails unless the export in the file `path` would import.
 pub(crate) fn check_importable(path: &Path) -> Result<()> {
-    read(&Job { dir: PathBuf::new(), progress: &|_, _, _| {} }, Some(path), &mut |_| Ok(())).map(drop)
+    read(&Job { dir: PathBuf::new(), progress: &|_, _, _| {} }, Some(path), &mut |_, _| Ok(())).map(drop)
 }
 
 /// Reads and checks the rows of an export.
 pub(crate) fn rows_of_export(export: impl Read) -> Result<BTreeMap<RowKey, Row>> {
     let job = Job { dir: PathBuf::new(), progress: &|_, _, _| {} };
     let mut rows = Rows::default();
-    let on_row = &mut |row| {
+    let on_row = &mut |row, _| {
         rows.apply(row);
         Ok(())
     };
-    let mut incoming = IncomingRows { seen: HashSet::default(), on_row, job: &job };
+    let mut incoming = IncomingRows { seen: HashSet::default(), alive_ms: None, on_row, job: &job };
     read_export(&mut saved::lines(export).map_err(|error| Error::Input(error.to_string()))?, &mut incoming)?;
     Ok(rows.0)
 }
@@ -71,6 +72,7 @@ pub(crate) fn rows_of_export(export: impl Read) -> Result<BTreeMap<RowKey, Row>>
 /// A reading that is under way.
 struct IncomingRows<'a, 'j> {
     seen: HashSet<Fingerprint, foldhash::fast::FixedState>,
+    alive_ms: Option<u64>,
     on_row: &'a mut OnRow<'a>,
     job: &'a Job<'j>,
 }
@@ -87,7 +89,7 @@ impl IncomingRows<'_, '_> {
         if self.seen.len().is_multiple_of(PROGRESS_EVERY) {
             (self.job.progress)("reading rows to import", self.seen.len() as u64, None);
         }
-        (self.on_row)(row)
+        (self.on_row)(row, self.alive_ms)
     }
 }
 
@@ -128,6 +130,7 @@ fn read_export(from: &mut dyn BufRead, incoming: &mut IncomingRows<'_, '_>) -> R
         return Err(wrong(1, &text));
     }
     crc.update(&line);
+    incoming.alive_ms = header.last_alive_ms;
     for row in 0..header.rows {
         number += 1;
         read_line(from, &mut line).map_err(|error| wrong(number, &error))?;

@@ -3,6 +3,9 @@
 //! An imported row replaces the stored one with the same key. For a text, that counts as a publication: the replaced
 //! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
 //! entry keeps its rule, so that a rollback makes it a variant again.
+//!
+//! The next start trusts ephemeral instances as far as the store's own age allows. So those of a much older backup are
+//! skipped: they would be offered although their clients are gone, and would bring ended drains back.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
@@ -12,6 +15,8 @@ use super::index::Index;
 use super::reading::Rows;
 use crate::error::one_line;
 use crate::model::configuration::{Configuration, Key, Operation, Record, RecordKey, Revision, Signature};
+use crate::model::kind::RowKind;
+use crate::model::plural::counted;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey, ServiceKey};
 
@@ -34,6 +39,10 @@ impl LastNumbers {
 /// A merge that is under way.
 pub(super) struct Merge<'a> {
     stored: &'a Index,
+    /// When a node last ran on the store in Unix ms, and its `nacre.restore.max-downtime-ms`.
+    alive_ms: Option<u64>,
+    max_downtime_ms: u64,
+    skipped: u64,
     stored_numbers: LastNumbers,
     new_numbers: LastNumbers,
     /// The rows that point at changed texts. They wait until the whole history is known.
@@ -42,10 +51,27 @@ pub(super) struct Merge<'a> {
 }
 
 impl<'a> Merge<'a> {
-    pub(super) fn new(stored: &'a Index) -> Self {
+    pub(super) fn new(stored: &'a Index, alive_ms: Option<u64>, max_downtime_ms: u64) -> Self {
         let (mut stored_numbers, new_numbers) = (LastNumbers::default(), LastNumbers::default());
         stored.rows().for_each(|row| stored_numbers.note(&row));
-        Self { stored, stored_numbers, new_numbers, texts: Rows::default(), lines: BTreeMap::new() }
+        Self {
+            stored,
+            alive_ms,
+            max_downtime_ms,
+            skipped: 0,
+            stored_numbers,
+            new_numbers,
+            texts: Rows::default(),
+            lines: BTreeMap::new(),
+        }
+    }
+
+    /// Whether `row` is left out because of its age. Its node last ran at `backup_ms`.
+    pub(super) fn skips(&mut self, row: &Row, backup_ms: Option<u64>) -> bool {
+        let age_ms = self.alive_ms.zip(backup_ms).map(|(store_ms, backup_ms)| store_ms.saturating_sub(backup_ms));
+        let is_skipped = age_ms > Some(self.max_downtime_ms) && RowKind::of(row) == RowKind::EphemeralInstances;
+        self.skipped += u64::from(is_skipped);
+        is_skipped
     }
 
     /// Takes note of an imported row, and returns whether it is written as it is.
@@ -86,7 +112,15 @@ impl<'a> Merge<'a> {
             // data from its own log at its next start.
             rows.push(Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition("merged".into())))));
         }
-        (rows, self.lines.into_values().collect())
+        let mut lines: Vec<_> = self.lines.into_values().collect();
+        if self.skipped > 0 {
+            lines.push(format!(
+                "skipped {}, because the backup is over {} ms older than the store (nacre.restore.max-downtime-ms)",
+                counted(self.skipped, "ephemeral instance"),
+                self.max_downtime_ms
+            ));
+        }
+        (rows, lines)
     }
 
     /// Returns the entry of the history and the new row, if an imported text replaces a stored one or follows its removal.

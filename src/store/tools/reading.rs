@@ -13,12 +13,12 @@ use crate::model::{Row, RowKey};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::lock::Lock;
 use crate::store::wal::{self, WalReport};
-use crate::store::{codec, format1, upgrade};
+use crate::store::{codec, format1, name_risk, upgrade};
 
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
 /// can then miss data that are there. So it reads the data of a running node up to this many times before it reports
 /// damage.
-const TRIES: u32 = 5;
+pub(super) const TRIES: u32 = 5;
 /// Commands such as `nacre store export` report their progress each time they have handled this many rows.
 pub(super) const PROGRESS_EVERY: usize = 1_000;
 
@@ -90,7 +90,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
             }
             Ok(())
         };
-        let found = if format1::is_in(&job.dir) {
+        let mut found = if format1::is_in(&job.dir) {
             match format1::read(&job.dir, &tempfile::env::temp_dir(), &mut take) {
                 // The running node may have changed its files while they were copied.
                 Err(_) if left > 0 => continue,
@@ -107,6 +107,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
             return Err(Error::Setup(format!("there is no store in {dir}")));
         }
         if left == 0 || found.damage.is_empty() {
+            name_risk(&mut found.damage);
             return Ok(StoreContent { rows, found, is_in_use });
         }
     }

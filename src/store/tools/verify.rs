@@ -1,7 +1,9 @@
 //! Checks whether the data that a node has stored on disk or in a backup are intact, and lists the damaged parts.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
@@ -9,8 +11,10 @@ use super::texts::TextCheck;
 use super::{Job, incoming, reading};
 use crate::error::{Error, Result, one_line};
 use crate::model::plural::counted;
-use crate::store::format1;
+use crate::os::rights::Account;
+use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
 use crate::store::wal::reader::LostBatches;
+use crate::store::{format1, raft_log, token_key};
 
 /// The command `nacre store verify` lists at most this many damaged places in the stored data.
 const MAX_PLACES: usize = 100;
@@ -34,6 +38,9 @@ pub struct Verdict {
     /// Why a backup may lack changes that its cluster had acknowledged.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<String>,
+    /// Names a file that only the node's own user could check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unchecked: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -57,9 +64,9 @@ impl Verdict {
     }
 }
 
-/// Performs all checks of a normal start: no batch is missing, every checksum is right, every row can be decoded, and
-/// the files `CURRENT` and `tail` are valid. Nothing is changed, and a node may be running on the data folder. Damage
-/// is reported in the result and not as an error.
+/// Performs all checks of a normal start: no batch is missing, every checksum is right, every row can be decoded, the
+/// files of the log belong together, and the Raft log and the token key can be read. Nothing is changed, and a node may
+/// be running on the data folder. Damage is reported in the result and not as an error.
 ///
 /// If the path in `job` is a file, or `-` for standard input, this performs the checks of an import on that backup.
 ///
@@ -71,14 +78,20 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
         return verify_backup(job);
     }
     let reading = reading::read(job)?;
-    if format1::is_in(&job.dir) {
-        // The conversion also needs the Raft log. A running node may change it during one copy.
-        let read = || format1::raft::read(&job.dir, &tempfile::env::temp_dir());
-        read().or_else(|_| read())?;
-    }
     let (mut found, mut texts) = (reading.found, TextCheck::default());
     reading.rows.0.values().for_each(|row| texts.take(row));
     found.damage.extend(texts.broken().take(MAX_PLACES));
+    found.damage.extend(raft_damage(&job.dir, reading.is_in_use)?);
+    let mut unchecked = None;
+    match token_key::read(&job.dir) {
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::PermissionDenied && !is_user_of_node(&job.dir) => {
+            unchecked = Some(format!("{TOKEN_KEY} was not checked, because this user may not read it"));
+        }
+        Err(error) => {
+            found.damage.push(format!("{TOKEN_KEY} is unusable, so a node that needs it won't start: {error}"))
+        }
+    }
     Ok(Verdict {
         dir: job.dir.clone(),
         sound: found.damage.is_empty(),
@@ -87,13 +100,37 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
         places: found.lost.iter().take(MAX_PLACES).map(Place::from).collect(),
         more: found.lost.len() > MAX_PLACES,
         behind: None,
+        unchecked,
     })
+}
+
+/// Describes the damage of the Raft log in the data folder `dir`, if it has one.
+fn raft_damage(dir: &Path, is_in_use: bool) -> Result<Option<String>> {
+    if format1::is_in(dir) {
+        // The conversion needs the whole Raft log. A running node may change it during one copy.
+        let read = || format1::raft::read(dir, &tempfile::env::temp_dir());
+        return read().or_else(|_| read()).map(|_| None);
+    }
+    let mut damage = Vec::new();
+    for _ in 0..if is_in_use { reading::TRIES } else { 1 } {
+        damage = raft_log::damage(&dir.join(RAFT_LOG))?;
+        if damage.is_empty() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(format!("the Raft log is damaged: {}", damage.join("; "))))
+}
+
+/// Whether this process has the user that has last run a node in `dir`, as far as that is known.
+fn is_user_of_node(dir: &Path) -> bool {
+    let of_node = fs::metadata(dir.join(LOCK)).ok().and_then(|lock| Account::of_file(&lock));
+    of_node.zip(Account::of_process()).is_none_or(|(of_node, own)| of_node.user == own.user)
 }
 
 fn verify_backup(job: &Job<'_>) -> Result<Verdict> {
     let file = Some(&*job.dir).filter(|path| path.as_os_str() != "-");
     let (mut rows, mut texts) = (0, TextCheck::default());
-    let read = incoming::read(job, file, &mut |row| {
+    let read = incoming::read(job, file, &mut |row, _| {
         rows += 1;
         texts.take(&row);
         Ok(())
@@ -113,6 +150,7 @@ fn verify_backup(job: &Job<'_>) -> Result<Verdict> {
         places: Vec::new(),
         more: false,
         behind,
+        unchecked: None,
     })
 }
 
@@ -124,6 +162,6 @@ impl fmt::Display for Verdict {
         } else {
             writeln!(f, "{dir}: damaged, {} can be restored", counted(rows, "row"))?;
         }
-        self.damage.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "  {line}"))
+        self.damage.iter().chain(&self.behind).chain(&self.unchecked).try_for_each(|line| writeln!(f, "  {line}"))
     }
 }

@@ -23,9 +23,16 @@ impl Wal {
             self.check_in_place()?;
         }
         let (mut records, mut next) = (Vec::new(), self.next);
+        let mut opening = None;
         for batch in batches {
             records.extend(record::encode(self.level, next, batch).ok_or("the batch is too large")?);
+            opening = opening.or((next == self.first).then_some(batch));
             next += 1;
+        }
+        if let Some(batch) = opening.filter(|_| self.is_writable()) {
+            self.list.add(self.first, batch);
+            let listed = self.store_list();
+            self.close_on_error(listed)?;
         }
         let inserted = self.engine()?.insert(records);
         self.close_on_error(inserted)?;
@@ -104,8 +111,10 @@ impl Wal {
         self.checkpoint.cut = self.next;
         self.write_checkpoint();
         self.sync_checkpoint();
+        self.list.checksums.remove(&self.next);
         // Remove the newest folder of the log if it contains no valid data.
         if self.first == self.next
+            && self.store_list().is_ok()
             && self.has_folder()
             && let Err(error) = self.fence.remove(self.first)
         {

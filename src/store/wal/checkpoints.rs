@@ -1,9 +1,9 @@
-//! Updates the times, the row counts and the flags in the file `tail`.
+//! Updates the times, the row counts, the flags and the list of generations in the file `tail`.
 
 use super::Wal;
 use crate::os::liveness::LivenessMark;
 use crate::store::datadir::tail::Checkpoint;
-use crate::store::{Ending, targets};
+use crate::store::{Ending, StoreError, targets};
 
 /// Two readings of the same lead of the cluster's clock differ by up to this many ms.
 const LEAD_JITTER_MS: u64 = 10;
@@ -36,6 +36,21 @@ impl Wal {
             self.write_checkpoint();
             self.sync_checkpoint();
         }
+    }
+
+    /// Returns when the tail has the list of generations on the disk. Does nothing before the tail is open.
+    pub(super) fn store_list(&mut self) -> Result<(), StoreError> {
+        let Some(tail) = &self.tail else { return Ok(()) };
+        tail.write_list(&self.list).map_err(|error| self.unwritable("the tail", &error))?;
+        if !std::mem::replace(&mut self.checkpoint.has_list, true) {
+            self.write_checkpoint();
+        }
+        Ok(())
+    }
+
+    /// Returns the last time at which the node is known to have run, in Unix ms.
+    pub(in crate::store) fn alive_ms(&self) -> u64 {
+        self.checkpoint.alive_ms
     }
 
     /// Writes the current time to the file `tail`, so that the next start knows how long the node was down. `rows` is

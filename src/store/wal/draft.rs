@@ -11,6 +11,7 @@ use super::{Generations, Wal, record};
 use crate::model::Row;
 use crate::model::format::Level;
 use crate::store::datadir::layout::{DB_FILE, IMPORT};
+use crate::store::datadir::tail::GenerationList;
 use crate::store::datadir::{DataDir, Source};
 use crate::store::{COPY_BATCH_BYTES, StoreError, codec, format1, targets};
 
@@ -22,6 +23,8 @@ pub(in crate::store) struct Draft {
     first: u64,
     next: u64,
     batch: Vec<u8>,
+    /// The entry that the list of the log gets for the draft, unless that is empty.
+    entry: GenerationList,
     level: Level,
     rows: u64,
 }
@@ -67,6 +70,9 @@ impl Draft {
     fn end_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
             self.engine.insert(record::encode(self.level, self.next, &self.batch).ok_or("the batch is too large")?)?;
+            if self.next == self.first {
+                self.entry.add(self.first, &self.batch);
+            }
             self.next += 1;
             self.batch.clear();
         }
@@ -89,7 +95,16 @@ impl Wal {
         let place = Place(self.folder.clone());
         let engine = Engine::create(&self.folder.checked_path(IMPORT)?)?;
         engine.insert_marker(format1::later_schema())?;
-        Ok(Draft { engine, place, first: self.next, next: self.next, batch: Vec::new(), level: self.level, rows: 0 })
+        Ok(Draft {
+            engine,
+            place,
+            first: self.next,
+            next: self.next,
+            batch: Vec::new(),
+            entry: GenerationList::default(),
+            level: self.level,
+            rows: 0,
+        })
     }
 
     /// Appends `draft`. The log then has this many valid `rows`, of a node that last ran at `alive_ms`. `prepare` runs
@@ -113,6 +128,9 @@ impl Wal {
         self.fence
             .promote(IMPORT, draft.first)
             .map_err(|error| StoreError::because(format!("{IMPORT} can't be renamed"), &error))?;
+        self.list.checksums.extend(draft.entry.checksums);
+        // A list without the draft would disown it as soon as the tail has its batches.
+        self.checkpoint.has_list = self.store_list().is_ok();
         (self.next, self.last) = (draft.next, draft.next - 1);
         self.checkpoint.batch = self.last;
         self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);

@@ -164,8 +164,7 @@ impl Reader {
             // A crash can leave a batch incomplete, but not whole and wrong.
             let may_be_torn = whole.is_err() && batch > end;
             match whole.and_then(|()| on_batch(batch, &bytes).map_err(|error| error.to_string())) {
-                // The valid batches begin with number `begin`. Earlier ones are leftovers that a compaction has
-                // replaced, so an unreadable one doesn't matter.
+                // Earlier batches are only read to recover from damage, so an unreadable one is no further loss.
                 Err(_) if batch < begin => continue,
                 Err(_) if may_be_torn => break,
                 Err(what) => result.lost.push(LostBatches { first: batch, last: batch, what }),

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use super::reader::{LostBatches, OnBatch, ReadError, Reader};
+use super::extent::Extent;
+use super::reader::{LostBatches, OnBatch, ReadError, ReadResult, Reader};
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::store::StoreError;
 use crate::store::datadir::layout::CONFIGURATIONS_MARK;
-use crate::store::datadir::tail::{Checkpoint, Tail, TailState};
+use crate::store::datadir::tail::{Checkpoint, GenerationList, Tail, TailState};
 use crate::store::datadir::{Current, DataDir, Source, explained};
 
 /// sled may move data within a file while nacre reads the file to verify it. One reading can therefore miss a batch
@@ -32,68 +33,60 @@ pub(in crate::store) struct WalReport {
     pub(in crate::store) last: u64,
     /// The format level of the log; 0 when there is no log.
     pub(in crate::store) level: Level,
+    /// The generations that the tail has to list from now on, as far as they begin before the end of the log.
+    pub(in crate::store) list: GenerationList,
 }
 
 /// Returns the content of the file `tail` in `dir`, which says where the log should end. Returns `None` when this file
 /// is missing or unreadable.
 pub(in crate::store) fn last_checkpoint(dir: &Path) -> Option<Checkpoint> {
-    match Tail::read(&DataDir::at(dir).tail()) {
-        TailState::Valid(checkpoint) => Some(checkpoint),
-        TailState::Missing | TailState::Unreadable => None,
-    }
+    Tail::read(&DataDir::at(dir).tail()).valid()
 }
 
 /// Reads the log in `folder` and passes every batch to `on_batch`, in order. Nothing is changed, and another process
-/// may write to the log at the same time.
+/// may write to the log at the same time. If batches are lost, those of older generations may follow, and then those of
+/// the log again.
 ///
 /// # Errors
 /// [`Error::Setup`] when the files can't be read or were written by another version of nacre.
 pub(in crate::store) fn read(folder: &DataDir, on_batch: &mut OnBatch<'_>) -> Result<WalReport> {
-    // Read the file `tail` before the batches. A running node writes a batch first and its number to `tail` afterwards,
-    // so every batch that `tail` mentions is complete by now.
-    let tail = Tail::read(&folder.tail());
-    let current = folder.current();
-    let sources = folder.sources()?;
-    let checkpoint = match tail {
-        TailState::Valid(checkpoint) => Some(checkpoint),
-        TailState::Missing | TailState::Unreadable => None,
-    };
-    let cut = checkpoint.unwrap_or_default().cut;
-    let mut reader = Reader::scan(&sources, cut).map_err(|why| refusal(folder, why))?;
-    if reader.last() == 0 && current == Current::Missing && checkpoint.unwrap_or_default().batch == 0 {
-        let created = tail != TailState::Unreadable;
+    let extent = Extent::of(folder)?;
+    let checkpoint = extent.tail.valid();
+    let scan = |from| Reader::scan(&extent.sources(from), extent.checkpoint().cut).map_err(|why| refusal(folder, why));
+    let mut reader = scan(extent.begin)?;
+    let end = extent.end().unwrap_or_else(|| reader.last());
+    if reader.last() == 0 && extent.current == Current::Missing && end == 0 {
+        let created = extent.tail != TailState::Unreadable;
         let damage = if created { Vec::new() } else { vec!["the log is missing, only its tail is left".to_owned()] };
         let level = marked_level(folder, &damage);
         return Ok(WalReport { created, damage, checkpoint, level, ..WalReport::default() });
     }
-    let mut damage = Vec::new();
-    let oldest = sources.first().map_or(1, |source| source.first);
-    let begin = match current {
-        Current::Names(first) => first,
-        Current::Missing | Current::Unreadable => {
-            let what = if current == Current::Missing { "missing" } else { "unreadable" };
-            damage.push(format!("CURRENT is {what}, so missing batches at the beginning can't be noticed"));
-            oldest
-        }
-    };
-    if checkpoint.is_none() {
-        let what = if tail == TailState::Missing { "missing" } else { "unreadable" };
-        damage.push(format!("the tail is {what}, so missing batches at the end can't be noticed"));
-    }
-    let end = checkpoint.map_or(reader.last(), |checkpoint| checkpoint.batch);
+    let mut list = extent.list();
     let mut has_unknown_kind = false;
-    let result = reader.read((begin, end), &mut |batch, bytes| {
+    let mut take = |batch, bytes: &[u8]| {
+        extent.check_origin(batch, bytes)?;
+        if list.has(batch) {
+            list.add(batch, bytes);
+        }
         on_batch(batch, bytes).inspect_err(|why| has_unknown_kind |= *why == StoreError::UnknownKind)
-    });
+    };
+    let ReadResult { last, mut lost } = reader.read((extent.begin, end), &mut take);
+    lost.extend(extent.unconfirmed(last));
+    if !lost.is_empty() && extent.sources(0) != extent.sources(extent.begin) {
+        // The leftovers of a compaction may have the lost rows. The log follows them once more, because it is newer.
+        reader = scan(0)?;
+        reader.read((extent.begin, end), &mut take);
+    }
     if has_unknown_kind {
         return Err(of_later_level(folder.path(), &StoreError::UnknownKind.to_string()));
     }
-    damage.extend(result.lost.iter().take(MAX_DESCRIBED).map(LostBatches::to_string));
-    if result.lost.len() > MAX_DESCRIBED {
-        damage.push(format!("and {} more gaps", result.lost.len() - MAX_DESCRIBED));
+    let mut damage = extent.damage();
+    damage.extend(lost.iter().take(MAX_DESCRIBED).map(LostBatches::to_string));
+    if lost.len() > MAX_DESCRIBED {
+        damage.push(format!("and {} more gaps", lost.len() - MAX_DESCRIBED));
     }
     let level = reader.level.max(marked_level(folder, &damage));
-    Ok(WalReport { created: false, damage, lost: result.lost, checkpoint, last: result.last, level })
+    Ok(WalReport { created: false, damage, lost, checkpoint, last, level, list })
 }
 
 /// Returns the level that a damaged log had at least, although none of its readable records may show that.

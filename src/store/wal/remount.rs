@@ -3,21 +3,36 @@
 //! The fence of the folder tells these cases apart. The log adds what only its batches can show: whether a disk that
 //! is back has all of them, and whether another store is whole without them.
 
+use std::fs;
+use std::io::ErrorKind::NotFound;
+use std::path::PathBuf;
+
 use super::{Generations, Wal, last_checkpoint};
 use crate::store::datadir::{Current, fence, layout};
 use crate::store::{StoreError, targets};
 
 impl Wal {
-    /// Fails when somebody has removed or replaced the files to which the log writes, or added those of another store.
+    /// Fails when somebody has removed or replaced a file of the log, or added those of another store.
     pub(in crate::store) fn check_in_place(&mut self) -> Result<(), StoreError> {
-        let (is_in_place, dir) = (self.engine()?.is_in_place(), self.folder.path());
-        let place = match self.folder.check() {
-            Ok(()) if is_in_place => return Ok(()),
-            Ok(()) => Err(fence::vanished(dir).into()),
-            Err(error) => Err(error.into()),
+        let gone = if self.engine()?.is_in_place() { self.lost_file() } else { Some(self.folder.path().to_owned()) };
+        let place = match (self.folder.check(), gone) {
+            (Ok(()), None) => {
+                // This only writes if the tail has been damaged.
+                let listed = self.store_list();
+                return self.close_on_error(listed);
+            }
+            (Ok(()), Some(path)) => Err(fence::vanished(&path).into()),
+            (Err(error), _) => Err(error.into()),
         };
         self.mark_doubtful();
         self.close_on_error(place)
+    }
+
+    /// Returns a file that the next start needs, and that somebody has removed or emptied.
+    fn lost_file(&self) -> Option<PathBuf> {
+        let older = self.list.checksums.range(..self.first).map(|(first, _)| self.folder.source(*first).path);
+        let mut needed = older.chain([self.folder.path().join(layout::CURRENT), self.folder.tail()]);
+        needed.find(|path| fs::metadata(path).map_or_else(|error| error.kind() == NotFound, |file| file.len() == 0))
     }
 
     /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
