@@ -1,7 +1,7 @@
 //! Runs the real program through faults that overlap and repeat, and checks the table in `src/guide/promises.md`.
 //!
 //! ```text
-//!  seed -> schedule -> run: nodes on their machines, writers, readers -> history -> judge
+//!  seed -> schedule -> run: nodes on their machines, writers, readers, rehearsals -> history -> judge
 //! ```
 //!
 //! A seed fixes the faults and the plans of all clients, but not how their requests interleave. So a failure may need
@@ -44,6 +44,10 @@ mod lapses;
 mod network;
 #[path = "robustness/readers.rs"]
 mod readers;
+#[path = "robustness/records.rs"]
+mod records;
+#[path = "robustness/rehearsals.rs"]
+mod rehearsals;
 #[path = "robustness/run.rs"]
 mod run;
 #[path = "robustness/schedule.rs"]
@@ -52,19 +56,25 @@ mod schedule;
 mod stage;
 #[path = "robustness/starvation.rs"]
 mod starvation;
+#[path = "robustness/states.rs"]
+mod states;
+#[path = "robustness/tally.rs"]
+mod tally;
 #[path = "robustness/timeline.rs"]
 mod timeline;
 #[path = "robustness/transports.rs"]
 mod transports;
 #[path = "robustness/verdicts.rs"]
 mod verdicts;
+#[path = "robustness/verdicts_on_copies.rs"]
+mod verdicts_on_copies;
 #[path = "robustness/verdicts_on_members.rs"]
 mod verdicts_on_members;
 #[path = "robustness/writers.rs"]
 mod writers;
 
 use std::ops::Range;
-use std::panic::RefUnwindSafe;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -73,6 +83,7 @@ use harness::{abilities, client, clock, grpc_client, machine, server, wait};
 use history::History;
 use parking_lot::Mutex;
 use schedule::Schedule;
+use tally::Tally;
 
 /// A seed mostly waits, so this many of them share a core.
 const SEEDS_PER_CORE: usize = 5;
@@ -102,7 +113,7 @@ fn chosen_seeds(usual: Range<u64>) -> Range<u64> {
     seeds
 }
 
-fn try_schedule(schedule: &Schedule) -> Verdict {
+fn try_schedule(schedule: &Schedule, tally: &Mutex<Tally>) -> Verdict {
     let Schedule { seed, nodes, .. } = schedule;
     let files = format!("{}/robustness-{nodes}-{seed}", env!("CARGO_TARGET_TMPDIR"));
     let history: History = if std::env::var_os("JUDGE_AGAIN").is_some() {
@@ -117,9 +128,10 @@ fn try_schedule(schedule: &Schedule) -> Verdict {
         }
         run.history
     };
+    tally.lock().count(&history, &std::fs::read_to_string(format!("{files}.log")).expect("the output"));
     let breaches = judge::judge(&history);
     if breaches.is_empty() {
-        println!("seed {seed}: passed");
+        println!("seed {seed}: passed, with a slack of {} ms", history.slack_ms);
         return Verdict::Passed;
     }
     for breach in breaches {
@@ -164,28 +176,29 @@ fn last_release() -> Option<String> {
     String::from_utf8_lossy(&output.stdout).lines().last().map(str::to_owned)
 }
 
-fn try_seeds(seeds: Range<u64>, per_core: usize, schedule_of: impl Fn(u64) -> Schedule + Sync + RefUnwindSafe) {
+fn try_seeds(seeds: Range<u64>, per_core: usize, schedule_of: impl Fn(u64) -> Schedule + Sync) {
     let seeds = Mutex::new(seeds);
     let next_seed = || seeds.lock().next();
-    let verdicts = Mutex::new(Vec::new());
+    let tally = Mutex::new(Tally::default());
     thread::scope(|scope| {
         for _ in 0..per_core * thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    let verdict =
-                        std::panic::catch_unwind(|| try_schedule(&schedule_of(seed))).unwrap_or(Verdict::Failed);
-                    verdicts.lock().push((seed, verdict));
+                    let verdict = catch_unwind(AssertUnwindSafe(|| try_schedule(&schedule_of(seed), &tally)));
+                    match verdict.unwrap_or(Verdict::Failed) {
+                        Verdict::Passed => tally.lock().passed += 1,
+                        Verdict::Failed => tally.lock().failed.push(seed),
+                        Verdict::Starved => tally.lock().starved.push(seed),
+                    }
                 }
             });
             thread::sleep(STAGGER);
         }
     });
-    let [passed, failed, starved] = [Verdict::Passed, Verdict::Failed, Verdict::Starved].map(|wanted| {
-        verdicts.lock().iter().filter(|(_, verdict)| *verdict == wanted).map(|(seed, _)| *seed).collect::<Vec<_>>()
-    });
-    println!("seeds: {} passed, {} failed, {} starved", passed.len(), failed.len(), starved.len());
-    assert!(failed.is_empty(), "these seeds have failed: {failed:?}");
-    if !starved.is_empty() {
-        abilities::report_skipped(&format!("the machine has starved the seeds {starved:?}"));
+    let tally = tally.into_inner();
+    println!("seeds: {tally:?}");
+    assert_eq!(tally.fault(), None, "{tally:?}");
+    if !tally.starved.is_empty() {
+        abilities::report_skipped(&format!("the machine has starved the seeds {:?}", tally.starved));
     }
 }

@@ -99,6 +99,20 @@ impl Machine {
         self.run("rm -r disk/data && sync disk");
     }
 
+    /// Returns a path by which other processes reach the data folder. An open file there prevents a power cut.
+    #[allow(dead_code, reason = "only tests/robustness has an operator")]
+    pub(crate) fn data(&self) -> PathBuf {
+        format!("/proc/{}/root{}", self.holder.id(), self.path("disk/data").display()).into()
+    }
+
+    /// Lets the token key look empty while `work` runs, as after a wrong mount.
+    #[allow(dead_code, reason = "only tests/robustness has an operator")]
+    pub(crate) fn without_token_key(&self, work: impl FnOnce()) {
+        self.run("mount -n --bind /dev/null disk/data/token.key");
+        work();
+        self.run("umount -n disk/data/token.key");
+    }
+
     /// Lets a random part of what the node has not synced reach the disk. The node must have been killed.
     #[allow(dead_code, reason = "only tests/robustness leaves this to chance")]
     pub(crate) fn write_back_some(&self, seed: u64) {

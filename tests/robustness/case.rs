@@ -11,6 +11,11 @@ use crate::network::Network;
 /// A member carries out a deregistration within this many ms if it still had the connection of a client that has moved.
 const DEFERRAL_MS: u64 = 4_000;
 
+/// A node probes a port within this many ms.
+pub(crate) const PROBE_MS: u64 = 1_000;
+/// What a node has observed for this many ms outlasts its process.
+pub(crate) const SETTLED_MS: u64 = 2_000;
+
 /// An act other than a read.
 pub(crate) struct Deed<'h> {
     pub(crate) span: Span,
@@ -41,11 +46,13 @@ pub(crate) struct Case<'h> {
     pub(crate) network: &'h Network<'h>,
     pub(crate) subject: &'h Subject,
     pub(crate) deeds: Vec<Deed<'h>>,
+    /// The times from a death until a single node has certainly found the port closed, and stored that.
+    seen_deaths: Vec<Span>,
 }
 
 impl<'h> Case<'h> {
     pub(crate) fn new(history: &'h History, network: &'h Network<'h>, subject: &'h Subject) -> Self {
-        let is_agreed = matches!(subject.kind, Kind::Persistent | Kind::Configuration);
+        let is_agreed = !subject.kind.is_ephemeral();
         let deed = |Event { span, node, act }: &'h Event| {
             let has_peer = network.all().any(|peer| peer != *node && network.nodes[peer].serves(*span));
             let is_copied = is_agreed || (has_peer && matches!(act, Act::Remove(_) | Act::Update(..)));
@@ -55,7 +62,29 @@ impl<'h> Case<'h> {
             Deed { span: *span, node: *node, act, known: network.knowledge(*node, *span, is_copied, is_passed_on) }
         };
         let deeds = subject.events.iter().filter(|event| !matches!(event.act, Act::Read(..))).map(deed).collect();
-        Self { history, network, subject, deeds }
+        let mut case = Self { history, network, subject, deeds, seen_deaths: Vec::new() };
+        case.seen_deaths = case.deeds.iter().filter_map(|deed| case.seen_death(deed)).collect();
+        case
+    }
+
+    fn seen_death(&self, death: &Deed<'_>) -> Option<Span> {
+        let died_ms = death.span.from;
+        if *death.act != Act::Died || self.network.is_cluster() || !self.was_port_seen(0, died_ms) {
+            return None;
+        }
+        let timeline = &self.network.nodes[0];
+        let seen = Span::new(died_ms, death.span.to + PROBE_MS + SETTLED_MS + self.history.slack_ms);
+        let is_reopened = self.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(seen));
+        let was_there = !self.existence(0, Span::new(died_ms - 1, died_ms - 1)).contains(&false);
+        (was_there && !is_reopened && timeline.serves(seen) && !timeline.is_full(seen)).then_some(seen)
+    }
+
+    /// Whether a node has had the time to find the port open, and to store that, before `until_ms`.
+    pub(crate) fn was_port_seen(&self, node: usize, until_ms: u64) -> bool {
+        let registered = self.deeds.iter().rfind(|deed| deed.span.to <= until_ms && matches!(deed.act, Act::Put(..)));
+        let heard = self.signs().rfind(|sign| sign.span.to <= until_ms);
+        let held = registered.zip(heard).map(|(first, last)| Span::new(first.span.to, last.span.from));
+        self.is_probed() && held.is_some_and(|held| self.network.nodes[node].writable_ms(held) >= SETTLED_MS)
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -76,7 +105,7 @@ impl<'h> Case<'h> {
         match self.subject.kind {
             Kind::Beating { unhealthy_ms, timeout_ms } => Some((unhealthy_ms, timeout_ms)),
             Kind::Connected { timeout_ms, .. } => Some((timeout_ms, timeout_ms)),
-            Kind::Persistent | Kind::Configuration => None,
+            Kind::Persistent | Kind::Configuration | Kind::Record(_) => None,
         }
     }
 
@@ -90,21 +119,22 @@ impl<'h> Case<'h> {
         self.deeds.iter().filter(move |deed| match deed.act {
             _ if deed.span.from > span.to => false,
             Act::Update(..) => !self.is_connected(),
-            Act::Takeover | Act::Launched => false,
+            Act::Takeover(_) | Act::Launched => false,
             _ => true,
         })
     }
 
-    /// Returns the times in which a node may have found the port closed: from a death to the next sign of life.
+    /// Returns the times in which a gRPC client had no process: from a death to the next sign of life.
     fn deaths(&self) -> impl Iterator<Item = Span> {
-        self.deeds.iter().filter(|deed| *deed.act == Act::Died && self.is_probed()).map(|death| {
+        self.deeds.iter().filter(|deed| *deed.act == Act::Died && self.is_connected()).map(|death| {
             let back = self.signs().find(|sign| sign.span.from > death.span.to);
             Span::new(death.span.from, back.map_or(u64::MAX, |sign| sign.span.from - 1))
         })
     }
 
     pub(crate) fn existence(&self, node: usize, read: Span) -> Vec<bool> {
-        self.possible(node, read, false, self.deaths().chain(self.expiries(node, read)), |act| match act {
+        let removals = self.deaths().filter(|_| self.is_probed()).chain(self.expiries(node, read));
+        self.possible(node, read, false, removals, 0, |act| match act {
             Act::Put(_, answer) => Some((true, answer)),
             Act::GuestStays => Some((true, &Answer::Lost)),
             Act::Remove(answer) => Some((false, answer)),
@@ -113,7 +143,7 @@ impl<'h> Case<'h> {
     }
 
     pub(crate) fn versions(&self, node: usize, read: Span) -> Vec<u32> {
-        self.possible(node, read, 0, [], |act| {
+        self.possible(node, read, 0, [], 0, |act| {
             if let Act::Put(version, answer) = act { Some((*version, answer)) } else { None }
         })
     }
@@ -121,7 +151,8 @@ impl<'h> Case<'h> {
     /// The setting of a gRPC instance lasts as long as its process. Any other ends with the next registration.
     pub(crate) fn settings(&self, node: usize, read: Span) -> Vec<Setting> {
         let resets = self.deaths().chain(self.mistaken_ends(read));
-        self.possible(node, read, Setting::REGISTERED, resets, |act| match act {
+        let ended_ms = self.seen_deaths.iter().rfind(|seen| seen.to < read.from).map_or(0, |seen| seen.from);
+        self.possible(node, read, Setting::REGISTERED, resets, ended_ms, |act| match act {
             Act::Update(setting, answer) => Some((*setting, answer)),
             Act::Put(_, answer) if !self.is_connected() => Some((Setting::REGISTERED, answer)),
             Act::Remove(answer) if self.is_connected() => Some((Setting::REGISTERED, answer)),
@@ -176,13 +207,14 @@ impl<'h> Case<'h> {
     }
 
     /// Returns the values that a `read` at `node` may show. The value begins as `initial`, a node may set it back to
-    /// that during the `resets`, and `written` says what an act writes.
+    /// that during the `resets`, and must have done so in one that begins at `reset_ms`. `written` says what an act writes.
     fn possible<V: Copy + PartialEq>(
         &self,
         node: usize,
         read: Span,
         initial: V,
         resets: impl IntoIterator<Item = Span>,
+        reset_ms: u64,
         written: impl Fn(&Act) -> Option<(V, &Answer)>,
     ) -> Vec<V> {
         let timeline = &self.network.nodes[node];
@@ -206,7 +238,7 @@ impl<'h> Case<'h> {
                 && !self.is_crossed(deed, read)
                 && !self.is_deferred(deed, read)
         });
-        let since = Span::new(certain.map_or(0, |deed| deed.span.from), read.to);
+        let since = Span::new(certain.map_or(0, |deed| deed.span.from).max(reset_ms), read.to);
         writes.into_iter().filter(|(span, _)| span.touches(since)).map(|(_, value)| value).collect()
     }
 }

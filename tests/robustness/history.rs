@@ -59,6 +59,8 @@ pub(crate) enum Fault {
     Start,
     /// The process starts, and is killed after so many ms. It may or may not have served by then.
     FailedStart(u64),
+    /// The process starts with an unusable token key, and ends by itself before it has served.
+    BlockedStart,
     End(End),
     Pause,
     Resume,
@@ -71,6 +73,8 @@ pub(crate) enum Fault {
     Cut(usize),
     Mend(usize),
     LoseFolder,
+    /// Somebody removes a file of the running node's log. The span includes the time that the node gets to notice it.
+    LoseFile,
 }
 
 /// A sign that the node as a whole is not well.
@@ -78,6 +82,10 @@ pub(crate) enum Fault {
 pub(crate) enum Complaint {
     NotReady(String),
     RefusedRead(String),
+    /// A connection was refused or has ended. The span begins with that connection.
+    Unreachable,
+    /// A list has an instance twice, or one that nobody has registered there.
+    Stray(String),
     /// The node has reported damage, has not started, or has ended by itself.
     Broken(String),
 }
@@ -97,6 +105,28 @@ pub(crate) enum Kind {
     },
     Persistent,
     Configuration,
+    Record(Record),
+}
+
+/// Something that only operators create, read and remove.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Record {
+    Namespace,
+    ServiceSettings,
+    GrayRelease,
+    User,
+    Role,
+    Permission,
+}
+
+impl Kind {
+    pub(crate) fn is_instance(self) -> bool {
+        !matches!(self, Self::Configuration | Self::Record(_))
+    }
+
+    pub(crate) fn is_ephemeral(self) -> bool {
+        matches!(self, Self::Beating { .. } | Self::Connected { .. })
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -165,13 +195,24 @@ pub(crate) enum Act {
     Died,
     /// A new process has opened the port.
     Launched,
-    /// Another service has registered the address of the instance.
-    Takeover,
+    /// Another service registers the address of the instance.
+    Takeover(Answer),
     /// A second gRPC client, the *guest*, has sent the same registration, or is still connected after that.
     GuestStays,
     /// The guest has sent a deregistration.
     GuestLeaves,
     Read(View, Option<Shown>),
+}
+
+impl Act {
+    /// Returns the answer to a request that is no read.
+    pub(crate) fn answer(&self) -> Option<&Answer> {
+        match self {
+            Self::Put(_, answer) | Self::Update(_, answer) => Some(answer),
+            Self::Remove(answer) | Self::Beat(answer) | Self::Takeover(answer) => Some(answer),
+            _ => None,
+        }
+    }
 }
 
 /// An act with its time, and the node that its client was using.
@@ -198,6 +239,45 @@ pub(crate) struct Node {
     pub(crate) complaints: Vec<(Span, Complaint)>,
 }
 
+/// Where the data of a rehearsal come from.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Origin {
+    Backup,
+    /// A copy of the data directory, perhaps onto an older one.
+    Copy,
+    /// The same, but a file was damaged or removed then, or the older copy was that of another store.
+    Spoilt,
+    /// The same, and that file is the token key.
+    SpoiltKey,
+}
+
+/// What a node has made of the data of a rehearsal.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    /// It has reported no damage, and shows this for each subject.
+    Whole(Vec<Option<Shown>>),
+    /// It has started, and has reported damage with these words.
+    Damaged(String),
+    Failed(String),
+}
+
+/// An operator has verified a copy or a restored backup of a single node, and has started another node on it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Rehearsal {
+    pub(crate) origin: Origin,
+    /// What the operator has done, for people.
+    pub(crate) steps: Vec<String>,
+    /// When the copy or the backup was made.
+    pub(crate) taken: Span,
+    /// When the backup was made that has been merged into the data.
+    pub(crate) merged: Option<Span>,
+    /// What `nacre store verify` has said.
+    pub(crate) is_sound: bool,
+    pub(crate) outcome: Outcome,
+    /// For how long other nodes have run on these data, in which ephemeral instances may have expired.
+    pub(crate) run_ms: u64,
+}
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct History {
     pub(crate) durability: Durability,
@@ -205,6 +285,9 @@ pub(crate) struct History {
     pub(crate) old_member: Option<usize>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) subjects: Vec<Subject>,
+    pub(crate) rehearsals: Vec<Rehearsal>,
+    /// The longest delay that the run has measured on its machine. The judge adds it to each time.
+    pub(crate) slack_ms: u64,
     /// When all nodes were ready, and the clients began.
     pub(crate) begin_ms: u64,
     /// When the calm after the faults has ended.
@@ -214,7 +297,8 @@ pub(crate) struct History {
 impl History {
     /// Tells what has happened to the nodes and to one subject up to `until_ms`.
     pub(crate) fn story(&self, subject: Option<usize>, until_ms: u64) -> String {
-        let mut text = format!("  durability {:?}, old member: {:?}\n", self.durability, self.old_member);
+        let mut text =
+            format!("  {:?}, old member: {:?}, slack: {} ms\n", self.durability, self.old_member, self.slack_ms);
         let mut lines = Vec::new();
         for (number, node) in self.nodes.iter().enumerate() {
             lines.extend(node.faults.iter().map(|(span, fault)| (*span, format!("node {number} == {fault:?}"))));

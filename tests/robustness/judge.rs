@@ -3,12 +3,13 @@
 
 use std::fmt;
 
-use crate::case::Case;
+use crate::case::{Case, PROBE_MS, SETTLED_MS};
 use crate::history::{
-    Act, Answer, Complaint, Event, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Transport, View,
+    Act, Answer, Complaint, Event, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
 };
 use crate::network::{Network, REUNION_MS, SPREAD_MS};
-use crate::timeline::{SLACK_MS, Timeline};
+use crate::states;
+use crate::timeline::Timeline;
 
 /// A member is fit within this many ms after the last fault.
 const FIT_MS: u64 = 50_000;
@@ -18,10 +19,8 @@ const USUAL_TIMEOUT_MS: u64 = 30_000;
 const PUSH_MS: u64 = 3_000;
 /// An expiry comes up to this many ms after its timeout.
 const GRACE_MS: u64 = 1_200;
-/// A node probes a port within this many ms.
-const PROBE_MS: u64 = 1_000;
-/// What a node has observed for this many ms outlasts its process.
-const SETTLED_MS: u64 = 2_000;
+/// A node answers within this many ms, after which the Java client gives a request up.
+const ANSWER_MS: u64 = 3_000;
 /// A restored instance is presumed dead this many ms after a takeover.
 const TAKEOVER_MS: u64 = 10_000;
 /// Every reader must have an answer in the last ms of the calm.
@@ -41,6 +40,7 @@ pub(crate) enum Rule {
     Goes,
     StaysGone,
     Recovers,
+    NeverLies,
 }
 
 /// A broken promise.
@@ -62,6 +62,7 @@ impl fmt::Display for Breach {
             Rule::Goes => "goes",
             Rule::StaysGone => "stays gone",
             Rule::Recovers => "recovers",
+            Rule::NeverLies => "never lies",
         };
         write!(f, "the rule \"{rule}\" is broken at {} ms: {}", self.at_ms, self.why)
     }
@@ -81,26 +82,35 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
         for (span, complaint) in &history.nodes[node].complaints {
             let counts = match complaint {
                 Complaint::NotReady(_) => must_serve(&network, node, *span) && !network.nodes[node].is_full(*span),
-                Complaint::RefusedRead(_) => must_serve(&network, node, *span),
-                Complaint::Broken(_) => true,
+                Complaint::RefusedRead(_) | Complaint::Unreachable => must_serve(&network, node, *span),
+                Complaint::Stray(_) | Complaint::Broken(_) => true,
             };
             let why = format!("node {node}: {complaint:?}");
-            breaches.extend(counts.then_some(Breach { rule: Rule::Recovers, subject: None, at_ms: span.to, why }));
+            let rule = if matches!(complaint, Complaint::Stray(_)) { Rule::Kept } else { Rule::Recovers };
+            breaches.extend(counts.then_some(Breach { rule, subject: None, at_ms: span.to, why }));
         }
     }
-    for (number, subject) in history.subjects.iter().enumerate() {
-        let case = Case::new(history, &network, subject);
+    let cases: Vec<_> = history.subjects.iter().map(|subject| Case::new(history, &network, subject)).collect();
+    for rehearsal in &history.rehearsals {
+        if let Err((subject, why)) = states::check(&cases, rehearsal) {
+            let why = format!("{why}, after {:?} from {} ms on", rehearsal.steps, rehearsal.taken.from);
+            breaches.push(Breach { rule: Rule::NeverLies, subject, at_ms: rehearsal.taken.to, why });
+        }
+    }
+    for (number, case) in cases.iter().enumerate() {
+        let subject = case.subject;
         let mut note = |at_ms, place: String, check: Check| {
             let breach = |(rule, why)| Breach { rule, subject: Some(number), at_ms, why: place + why };
             breaches.extend(check.err().map(breach));
         };
         for node in network.all() {
-            let mut trial = Trial { case: &case, node, timeline: &network.nodes[node], absences: Vec::new() };
+            let mut trial = Trial { case, node, timeline: &network.nodes[node], absences: Vec::new() };
             for Event { span, act, .. } in subject.events.iter().filter(|event| event.node == node) {
                 note(span.to, format!("node {node}: "), trial.check(*span, act));
+                note(span.to, format!("node {node}: "), trial.is_answered(*span, act));
             }
         }
-        note(history.end_ms, String::new(), ends_alike(history, &subject.events));
+        note(history.end_ms, String::new(), ends_alike(history, subject));
     }
     breaches.retain(|breach| history.old_member.is_none() || matches!(breach.rule, Rule::Kept | Rule::Recovers));
     breaches.sort_by_key(|breach| (breach.rule, breach.at_ms));
@@ -115,7 +125,8 @@ fn must_serve(network: &Network<'_>, node: usize, span: Span) -> bool {
 }
 
 /// Checks that all clients of all nodes have an answer at the end, and the same one.
-fn ends_alike(history: &History, events: &[Event]) -> Check {
+fn ends_alike(history: &History, Subject { kind, events, .. }: &Subject) -> Check {
+    let views = if matches!(kind, Kind::Record(_)) { &VIEWS_OF_CLIENTS[..1] } else { &VIEWS_OF_CLIENTS };
     let last = |node: usize, wanted: View| {
         let mut late = events.iter().rev().take_while(|event| event.span.to + FINAL_MS >= history.end_ms);
         late.find_map(|event| match event.act {
@@ -124,7 +135,7 @@ fn ends_alike(history: &History, events: &[Event]) -> Check {
         })
     };
     let finals: Vec<_> =
-        (0..history.nodes.len()).flat_map(|node| VIEWS_OF_CLIENTS.map(|view| last(node, view))).collect();
+        (0..history.nodes.len()).flat_map(|node| views.iter().map(move |view| last(node, *view))).collect();
     require(finals.iter().all(Option::is_some), Rule::Recovers, "a reader gets no answer after the faults")?;
     require(finals.iter().all(|shown| *shown == finals[0]), Rule::Recovers, "the readers differ after the faults")
 }
@@ -153,13 +164,16 @@ impl Trial<'_> {
             }
             Act::Read(view, shown) => self.check_read(span, *view, *shown),
             // The answer may be that of the service's owner.
-            Act::Beat(Answer::NotFound) | Act::Update(_, Answer::NotFound) => {
+            Act::Beat(Answer::NotFound) | Act::Update(_, Answer::NotFound) | Act::Remove(Answer::NotFound) => {
                 let may_lack = case.network.all().any(|node| case.existence(node, span).contains(&false));
                 require(may_lack, self.rule_of_loss(), "the node doesn't know it")
             }
+            Act::Put(_, Answer::NotFound) | Act::Takeover(Answer::NotFound) => {
+                Err((Rule::Recovers, "a registration or publication gets \"not found\""))
+            }
             _ if !must_serve(case.network, self.node, span) => Ok(()),
             Act::Beat(Answer::Refused(_)) => Err((Rule::Heals, "a heartbeat is refused")),
-            Act::Put(version, Answer::Refused(_)) if case.subject.kind != Kind::Configuration => {
+            Act::Put(version, Answer::Refused(_)) if case.subject.kind.is_instance() => {
                 require(
                     self.timeline.is_full(span),
                     Rule::Heals,
@@ -167,11 +181,32 @@ impl Trial<'_> {
                 )?;
                 require(!self.is_unchanged(span, *version), Rule::Heals, "an unchanged registration is refused")
             }
-            Act::Put(_, Answer::Refused(_)) | Act::Remove(Answer::Refused(_)) | Act::Update(_, Answer::Refused(_)) => {
+            _ if matches!(act.answer(), Some(Answer::Refused(_))) => {
                 require(self.timeline.is_full(span), Rule::Recovers, "a change is refused although the disk has room")
             }
             _ => Ok(()),
         }
+    }
+
+    /// Checks that a sound node has answered, and in time.
+    fn is_answered(&self, span: Span, act: &Act) -> Check {
+        let case = self.case;
+        let is_own = |act: &Act| matches!(act, Act::Put(..) | Act::Remove(_) | Act::Beat(_));
+        if act.answer() == Some(&Answer::Lost) {
+            // A client only notices with its next request that the connection of its last one has ended.
+            let last = case
+                .deeds
+                .iter()
+                .rfind(|deed| is_own(act) && is_own(deed.act) && deed.span.to <= span.from && deed.span != span);
+            let from =
+                last.filter(|last| last.act.answer() != Some(&Answer::Lost)).map_or(span.from, |last| last.span.from);
+            let is_excused = !must_serve(case.network, self.node, Span::new(from, span.to));
+            require(is_excused, Rule::Recovers, "a request gets no answer")?;
+        }
+        let is_late = self.timeline.awake_ms(span) > ANSWER_MS + case.history.slack_ms
+            && (act.answer().is_some() || matches!(act, Act::Read(..)))
+            && (!case.network.is_cluster() || must_serve(case.network, self.node, span));
+        require(!is_late, Rule::Recovers, "an answer takes over 3 s")
     }
 
     /// Returns the rule that a missing subject breaks. A member may have let an ephemeral instance expire too early.
@@ -192,6 +227,11 @@ impl Trial<'_> {
             let is_back =
                 if case.network.is_cluster() { self.is_back_in_cluster(read, view) } else { self.is_back(read, view) };
             require(!is_back, Rule::StaysGone, "it is back although its client was not heard")?;
+            require(
+                view == View::Catalog || !self.is_presumed_dead(read),
+                Rule::Goes,
+                "it is offered although it is presumed dead",
+            )?;
             self.goes(read, shown)?;
         } else if may_be_drained {
             return Ok(());
@@ -210,7 +250,7 @@ impl Trial<'_> {
         let case = self.case;
         let Some(sign) = case.last_sign(self.node, read) else { return Ok(()) };
         let since = Span::new(sign.span.from, read.to);
-        let is_taken_over = case.deeds.iter().filter(|deed| *deed.act == Act::Takeover).any(|deed| {
+        let is_taken_over = case.deeds.iter().filter(|deed| matches!(deed.act, Act::Takeover(_))).any(|deed| {
             // A member may only learn of the new tenant after its start.
             let is_unheard = self.timeline.run_at(deed.known_from(self.node).min(read.to)).from > sign.span.from;
             is_unheard && self.timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS)
@@ -230,13 +270,35 @@ impl Trial<'_> {
         let rule = if is_own { Rule::Heals } else { Rule::NoGap };
         let shown = shown.ok_or((rule, "clients don't get it"))?;
         // As in Nacos, the registration of a 1.x client leaves the health of a listed instance to the next heartbeat.
-        let has_healed = case.is_connected() || matches!(sign.act, Act::Beat(_));
-        let must_be_healthy = || has_healed && case.may_be_healthy() && !case.may_lapse(self.node, since, unhealthy_ms);
+        let is_first = || {
+            let before = Span::new(sign.span.from - 1, sign.span.from - 1);
+            case.subject.is_healthy && case.network.all().all(|node| !case.existence(node, before).contains(&true))
+        };
+        let has_healed = || case.is_connected() || matches!(sign.act, Act::Beat(_)) || is_first();
+        let must_be_healthy =
+            || has_healed() && case.may_be_healthy() && !case.may_lapse(self.node, since, unhealthy_ms);
         require(
             shown.is_healthy || !must_be_healthy() || case.may_get_stale_health(since),
             rule,
             "clients get it as unhealthy",
         )
+    }
+
+    /// Whether a single node must presume the instance dead, after a long downtime or a takeover in this run.
+    fn is_presumed_dead(&self, read: Span) -> bool {
+        let case = self.case;
+        let run = Span::new(self.timeline.run_at(read.to).from, read.to);
+        let deeds = || case.deeds.iter().filter(|deed| deed.span.touches(run));
+        let is_taken_over = || {
+            let mut takeovers =
+                deeds().filter(|deed| *deed.act == Act::Takeover(Answer::Done) && run.contains(deed.span));
+            let limit_ms = TAKEOVER_MS + GRACE_MS + case.history.slack_ms;
+            takeovers.any(|deed| self.timeline.awake_ms(Span::new(deed.span.to, read.from)) > limit_ms)
+        };
+        case.subject.kind.is_ephemeral()
+            && !case.network.is_cluster()
+            && !deeds().any(|deed| matches!(deed.act, Act::Put(..) | Act::Beat(_)))
+            && (self.timeline.follows_long_downtime(read.to) || is_taken_over())
     }
 
     fn goes(&self, read: Span, shown: Shown) -> Check {
@@ -246,7 +308,7 @@ impl Trial<'_> {
         let mut since = Span::new(last.span.to, read.to);
         let is_reopened = || case.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(since));
         let mut limit_ms = match last.act {
-            Act::Died if !is_reopened() && self.was_port_seen(last.span.from) => PROBE_MS,
+            Act::Died if !is_reopened() && case.was_port_seen(self.node, last.span.from) => PROBE_MS,
             _ if shown.is_healthy && !case.network.is_cluster() => unhealthy_ms + GRACE_MS,
             _ => timeout_ms + GRACE_MS,
         };
@@ -259,7 +321,11 @@ impl Trial<'_> {
             }
         }
         let silence = Span::new(since.from.max(self.timeline.run_at(read.to).from), read.from);
-        require(self.timeline.awake_ms(silence) <= limit_ms + SLACK_MS, Rule::Goes, "it outlasts its timeout")
+        require(
+            self.timeline.awake_ms(silence) <= limit_ms + case.history.slack_ms,
+            Rule::Goes,
+            "it outlasts its timeout",
+        )
     }
 
     /// Returns the absences that tell whether a reader with this `view` would have got the subject, the latest first.
@@ -309,15 +375,6 @@ impl Trial<'_> {
             last.is_some_and(|last| last.span.to + wait_ms + GRACE_MS >= awake.from)
                 && peers.any(|peer| case.existence(peer, awake).contains(&true))
         })
-    }
-
-    /// Whether the node has had the time to find the port open, and to store that, before `until_ms`.
-    fn was_port_seen(&self, until_ms: u64) -> bool {
-        let case = self.case;
-        let registered = case.deeds.iter().rfind(|deed| deed.span.to <= until_ms && matches!(deed.act, Act::Put(..)));
-        let heard = case.signs().rfind(|sign| sign.span.to <= until_ms);
-        let held = registered.zip(heard).map(|(first, last)| Span::new(first.span.to, last.span.from));
-        case.is_probed() && held.is_some_and(|held| self.timeline.writable_ms(held) >= SETTLED_MS)
     }
 
     /// Whether a registration of `version` would certainly leave the instance as it is.

@@ -3,19 +3,20 @@
 
 use crate::case::{Case, Deed};
 use crate::history::{Act, MEMBER_LOST_MS, Span};
-use crate::timeline::SLACK_MS;
 
 /// A member passes a sign of life on within this many ms, and its peers may take it for that much older.
 const REPORT_MS: u64 = 6_000;
 /// A member that doesn't own a service waits at least this many ms before it shows an instance as unhealthy.
 const USUAL_HEALTH_MS: u64 = 15_000;
 /// A member may date a sign of life back if it gets it within this many ms after a pause.
-const WAKING_MS: u64 = 600 + SLACK_MS;
+const WAKING_MS: u64 = 600;
 
 impl Case<'_> {
     /// Returns the signs of life that count for all members.
     fn fresh_signs(&self) -> impl DoubleEndedIterator<Item = &Deed<'_>> {
-        let has_waited = |sign: &Deed<'_>| self.network.nodes[sign.node].is_paused(sign.span.earlier_by(WAKING_MS));
+        let has_waited = |sign: &Deed<'_>| {
+            self.network.nodes[sign.node].is_paused(sign.span.earlier_by(WAKING_MS + self.history.slack_ms))
+        };
         self.signs().filter(move |sign| !self.network.is_cluster() || !has_waited(sign))
     }
 
@@ -80,7 +81,7 @@ impl Case<'_> {
         };
         let mut told_until = heard_until.min(since.from + reported_ms);
         for sign in self.fresh_signs().filter(|sign| sign.span.touches(since)) {
-            if sign.span.to + SLACK_MS >= heard_until.min(told_until) {
+            if sign.span.to + self.history.slack_ms >= heard_until.min(told_until) {
                 break;
             }
             heard_until = sign.span.from + timeout_ms;
@@ -93,7 +94,7 @@ impl Case<'_> {
                 told_until = told_until.min(heard_until - REPORT_MS.min(timeout_ms));
             }
         }
-        since.to + SLACK_MS >= heard_until.min(told_until)
+        since.to + self.history.slack_ms >= heard_until.min(told_until)
     }
 
     /// Whether a member that has missed heartbeats may have changed the instance, and passed its health on with that.

@@ -4,7 +4,7 @@
 //! listener only records what it has after a request has shown that its node is still the same process.
 
 use std::io::Read;
-use std::net::UdpSocket;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
 
@@ -13,8 +13,10 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::history::{Act, Answer, Complaint, Setting, Shown, Transport, View};
+use crate::records;
 use crate::stage::{SERVICE, Seat};
-use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply};
+use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, if_found, parse};
+use crate::writers::text_of;
 
 /// A 1.x subscriber asks for its list again after this many ms, which renews its subscription.
 const RENEWAL_MS: u64 = 7_000;
@@ -23,60 +25,98 @@ pub(crate) type Reader = fn(Seat<'_>) -> Reply<()>;
 pub(crate) const READERS: [Reader; 5] =
     [query_by_http, subscribe_by_udp, listen_by_http, follow_lists_by_grpc, follow_texts];
 
-/// Returns the pause between two reads of a reader. A cluster has three times as many readers.
+/// Returns the pause between two reads of a reader. A cluster has more readers.
 fn period_ms(seat: Seat<'_>) -> u64 {
-    if seat.stage.schedule.nodes == 1 { 700 } else { 1_300 }
+    if seat.stage.schedule.nodes == 1 { 1_000 } else { 1_300 }
 }
 
 pub(crate) fn repeat(seat: Seat<'_>, reader: Reader) {
     while seat.stage.wait(100) {
-        if let Err(Failure::Sent(answer @ (Answer::Refused(_) | Answer::NotFound))) = reader(seat) {
-            seat.complain(
-                seat.stage.now_ms().saturating_sub(period_ms(seat)),
-                Complaint::RefusedRead(format!("{answer:?}")),
-            );
-            seat.stage.wait(period_ms(seat));
+        let from = seat.stage.now_ms();
+        match reader(seat) {
+            Ok(()) => {}
+            Err(Failure::Unsent | Failure::Sent(Answer::Lost)) => seat.complain(from, Complaint::Unreachable),
+            Err(Failure::Sent(answer)) => {
+                let why = Complaint::RefusedRead(format!("{answer:?}"));
+                seat.complain(seat.stage.now_ms().saturating_sub(period_ms(seat)), why);
+                seat.stage.wait(period_ms(seat));
+            }
         }
     }
 }
 
-fn parse(text: &str) -> Value {
-    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
-}
-
-/// Records a list. Like the client libraries, a reader leaves out the drained instances.
-fn record_list(seat: Seat<'_>, from: u64, view: View, hosts: &Value) {
-    let hosts = hosts.as_array().expect("a list of instances");
-    let ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64()).collect();
-    for subject in seat.stage.instances() {
-        let port = Some(seat.stage.address(subject).port().into());
-        let shown = ports.iter().position(|listed| *listed == port).map(|at| &hosts[at]).map(|host| Shown {
+/// Returns what a list shows at each of the `known` addresses. The error is a host that is there twice, or is unknown.
+pub(crate) fn sort_hosts(hosts: &Value, known: &[SocketAddr]) -> Result<Vec<Option<Shown>>, Complaint> {
+    let mut all = vec![None; known.len()];
+    for host in hosts.as_array().expect("a list of instances") {
+        let shown = Shown {
             version: host["metadata"]["version"].as_str().and_then(|text| text.parse().ok()).unwrap_or(u32::MAX),
             setting: Setting {
                 weight: host["weight"].as_f64().expect("a weight") as u32,
                 is_enabled: host["enabled"] == true,
             },
             is_healthy: host["healthy"] == true,
-        });
-        seat.record(
-            subject,
-            from,
-            Act::Read(view, shown.filter(|shown| shown.setting.is_enabled || view == View::Catalog)),
-        );
+        };
+        let at = known.iter().position(|one| host["ip"] == one.ip().to_string() && host["port"] == one.port());
+        if at.is_none_or(|at| all[at].replace(shown).is_some()) {
+            return Err(Complaint::Stray(host.to_string()));
+        }
+    }
+    Ok(all)
+}
+
+/// Returns the instances of a namespace, each with what the list shows of it.
+fn read_list(seat: Seat<'_>, from: u64, hosts: &Value) -> Vec<(usize, Option<Shown>)> {
+    let subjects = seat.instances();
+    let mut known: Vec<_> = subjects.iter().map(|subject| seat.stage.address(*subject)).collect();
+    known.push(SocketAddr::from(([127, 0, 0, 1], seat.stage.anchor.number)));
+    let shown = sort_hosts(hosts, &known).map_err(|stray| seat.complain(from, stray));
+    subjects.into_iter().zip(shown.unwrap_or_default()).collect()
+}
+
+/// Records a list. Like the client libraries, a reader leaves out the drained instances.
+fn record_list(seat: Seat<'_>, from: u64, view: View, hosts: &Value) {
+    for (subject, shown) in read_list(seat, from, hosts) {
+        let shown = shown.filter(|shown| shown.setting.is_enabled || view == View::Catalog);
+        seat.record(subject, from, Act::Read(view, shown));
     }
 }
 
+/// Returns the version of a configuration. Content that nobody has published gets a version that nobody has used.
+pub(crate) fn read_text(text: &str) -> Shown {
+    let version = text.split(' ').next().and_then(|word| word.parse().ok());
+    Shown::plain(version.filter(|version| text_of(*version) == text).unwrap_or(u32::MAX))
+}
+
 fn record_text(seat: Seat<'_>, subject: usize, from: u64, view: View, text: Option<&str>) {
-    let version = |text: &str| text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(u32::MAX);
-    seat.record(subject, from, Act::Read(view, text.map(|text| Shown::plain(version(text)))));
+    seat.record(subject, from, Act::Read(view, text.map(read_text)));
+}
+
+/// Returns what an operator sees of every subject, through the connections that `connect` makes.
+pub(crate) fn read_all(seat: Seat<'_>, connect: impl Fn(Seat<'_>) -> Http) -> Reply<Vec<Option<Shown>>> {
+    let mut state = vec![None; seat.stage.schedule.roles.len()];
+    for seat in seat.stage.schedule.namespaces().iter().map(|namespace| seat.within(namespace)) {
+        let mut http = connect(seat);
+        for (subject, shown) in read_list(seat, seat.stage.now_ms(), &catalog(&mut http)?) {
+            state[subject] = shown;
+        }
+        for subject in seat.configurations() {
+            state[subject] = text_by_http(&mut http, subject)?.as_deref().map(read_text);
+        }
+        for (subject, record) in seat.records() {
+            state[subject] = records::read(&mut http, record)?;
+        }
+    }
+    Ok(state)
+}
+
+fn catalog(http: &mut Http) -> Reply<Value> {
+    let page = [service(), ("clusterName", "DEFAULT".into()), ("pageNo", "1".into()), ("pageSize", "99".into())];
+    Ok(parse(&http.call("GET", "/ns/catalog/instances", &page)?)["list"].take())
 }
 
 fn md5(text: Option<&str>) -> String {
     text.into_iter().flat_map(Md5::digest).map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn if_found(reply: Reply<String>) -> Reply<Option<String>> {
-    if reply == Err(Failure::Sent(Answer::NotFound)) { Ok(None) } else { reply.map(Some) }
 }
 
 fn text_by_http(http: &mut Http, name: impl ToString) -> Reply<Option<String>> {
@@ -105,8 +145,11 @@ fn query_by_http(seat: Seat<'_>) -> Reply<()> {
     loop {
         list_by_http(seat, &mut http)?;
         let from = seat.stage.now_ms();
-        let page = [service(), ("clusterName", "DEFAULT".into()), ("pageNo", "1".into()), ("pageSize", "99".into())];
-        record_list(seat, from, View::Catalog, &parse(&http.call("GET", "/ns/catalog/instances", &page)?)["list"]);
+        record_list(seat, from, View::Catalog, &catalog(&mut http)?);
+        for (subject, record) in seat.records() {
+            let from = seat.stage.now_ms();
+            seat.record(subject, from, Act::Read(View::Query(Transport::Http), records::read(&mut http, record)?));
+        }
         let from = seat.stage.now_ms();
         if let Err(Failure::Sent(Answer::Refused(why))) = http.call("GET", "/console/health/readiness", &[]) {
             seat.complain(from, Complaint::NotReady(why));
@@ -145,7 +188,9 @@ fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
 /// Takes the next push that has arrived, acknowledges it, and returns its list.
 fn receive_push(socket: &UdpSocket) -> Option<Value> {
     let mut datagram = vec![0; 1 << 16];
-    let (length, sender) = socket.recv_from(&mut datagram).ok()?;
+    // The node of a rehearsal has restored this subscription too, and sends from another address.
+    let mut datagrams = std::iter::from_fn(|| socket.recv_from(&mut datagram).ok());
+    let (length, sender) = datagrams.find(|(_, sender)| sender.ip() == Ipv4Addr::LOCALHOST)?;
     let mut text = String::new();
     if flate2::read::GzDecoder::new(&datagram[..length]).read_to_string(&mut text).is_err() {
         text = String::from_utf8_lossy(&datagram[..length]).into_owned();
@@ -159,9 +204,14 @@ fn receive_push(socket: &UdpSocket) -> Option<Value> {
 
 /// One thread waits in long polls, and another records what it has.
 fn listen_by_http(seat: Seat<'_>) -> Reply<()> {
+    if seat.configurations().is_empty() {
+        seat.stage.wait(u64::from(u32::MAX));
+        return Ok(());
+    }
+    let tenant = if seat.namespace.is_empty() { String::new() } else { format!("\u{2}{}", seat.namespace) };
     let mut witness = Http::of_library(seat, PATIENCE);
     let fetch = |http: &mut Http| -> Reply<Vec<_>> {
-        seat.stage.configurations().map(|subject| Ok((subject, text_by_http(http, subject)?))).collect()
+        seat.configurations().into_iter().map(|subject| Ok((subject, text_by_http(http, subject)?))).collect()
     };
     let texts = Mutex::new(fetch(&mut witness)?);
     let has_failed = AtomicBool::new(false);
@@ -170,7 +220,7 @@ fn listen_by_http(seat: Seat<'_>) -> Reply<()> {
             let mut http = Http::of_library(seat, PATIENCE);
             while seat.stage.wait(0) && !has_failed.load(Relaxed) {
                 let line = |(subject, text): &(usize, Option<String>)| {
-                    format!("{subject}\u{2}G\u{2}{}\u{1}", md5(text.as_deref()))
+                    format!("{subject}\u{2}G\u{2}{}{tenant}\u{1}", md5(text.as_deref()))
                 };
                 let known = texts.lock().iter().map(line).collect();
                 if !http.call("POST", "/cs/configs/listener", &[("Listening-Configs", known)])?.trim().is_empty() {
@@ -194,10 +244,11 @@ fn listen_by_http(seat: Seat<'_>) -> Reply<()> {
 }
 
 /// Fetches a text, and listens for its changes.
-fn listen_by_grpc(grpc: &mut Grpc, subject: usize) -> Reply<Option<String>> {
+fn listen_by_grpc(seat: Seat<'_>, grpc: &mut Grpc, subject: usize) -> Reply<Option<String>> {
     loop {
         let text = text_by_grpc(grpc, subject)?;
-        let known = json!({"dataId": subject.to_string(), "group": "G", "md5": md5(text.as_deref())});
+        let known =
+            json!({"dataId": subject.to_string(), "group": "G", "tenant": seat.namespace, "md5": md5(text.as_deref())});
         let answer = grpc.call("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": [known]}))?;
         if answer["changedConfigs"].as_array().is_none_or(Vec::is_empty) {
             return Ok(text);
@@ -225,7 +276,8 @@ fn follow_lists_by_grpc(seat: Seat<'_>) -> Reply<()> {
 fn follow_texts(seat: Seat<'_>) -> Reply<()> {
     let mut http = Http::of_library(seat, PATIENCE);
     let mut grpc = Grpc::connect(seat, PATIENCE)?;
-    let texts = seat.stage.configurations().map(|subject| Ok((subject, listen_by_grpc(&mut grpc, subject)?)));
+    let texts =
+        seat.configurations().into_iter().map(|subject| Ok((subject, listen_by_grpc(seat, &mut grpc, subject)?)));
     let mut texts = texts.collect::<Reply<Vec<_>>>()?;
     while seat.stage.wait(0) {
         let from = seat.stage.now_ms();
@@ -238,7 +290,7 @@ fn follow_texts(seat: Seat<'_>) -> Reply<()> {
         for (_, content) in grpc.listen(period_ms(seat))? {
             for (subject, text) in &mut texts {
                 if content["dataId"].as_str() == Some(&subject.to_string()) {
-                    *text = listen_by_grpc(&mut grpc, *subject)?;
+                    *text = listen_by_grpc(seat, &mut grpc, *subject)?;
                 }
             }
         }

@@ -12,14 +12,17 @@ use crate::machine::Machine;
 use crate::schedule::{Habit, Planned, RETURN_MS, Schedule};
 use crate::server::{Server, name_members, settled};
 use crate::stage::{SERVICE, Seat, Stage};
-use crate::transports::{Failure, Http};
-use crate::wait::wait_until;
-use crate::{firewall, readers, starvation, writers};
+use crate::transports::{Failure, Http, PASSWORD, parse};
+use crate::wait::wait_for_ok;
+use crate::{firewall, readers, records, rehearsals, starvation, writers};
 
 /// A start or a stop that takes longer than this hangs.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// The first fault waits this many ms, so that the set-up is durable in every mode.
 const WARM_UP_MS: u64 = 2_000;
+
+/// A node notices within this many ms that a file of its log is gone, and writes its data again.
+const REWRITE_MS: u64 = 3_000;
 
 pub(crate) struct Run {
     pub(crate) history: History,
@@ -41,10 +44,16 @@ fn properties(schedule: &Schedule) -> String {
     let durability = format!("{:?}", schedule.durability).to_lowercase();
     let compaction =
         if schedule.compacts { "nacre.store.compact-min-bytes=4096\nnacre.store.compact-factor=2" } else { "" };
+    // The steps of the clock must not end the token.
+    let auth = format!(
+        "nacos.core.auth.enabled=true\nnacre.auth.admin.password={PASSWORD}\n\
+         nacos.core.auth.default.token.expire.seconds=10000000"
+    );
+    let auth = if schedule.has_auth { &auth } else { "" };
     format!(
         "nacre.store.durability={durability}\nnacre.restore.max-downtime-ms={MAX_DOWNTIME_MS}\n\
          nacre.grpc.return-ms={RETURN_MS}\nnacre.grpc.member-lost-ms={MEMBER_LOST_MS}\n\
-         nacre.grpc.override-ms=600000\n{compaction}\n"
+         nacre.grpc.override-ms=600000\n{compaction}\n{auth}\n"
     )
 }
 
@@ -57,17 +66,23 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
     let ports = nodes.iter_mut().map(|node| (node.server.address(), node.server.enable_grpc())).collect();
     let stage = &Stage::new(schedule, ports);
     let anchor = set_up(stage, &mut nodes);
-    let starvation = thread::scope(|scope| {
-        for (subject, role) in schedule.roles.iter().enumerate() {
+    let data = &nodes[0].machine.data();
+    let slack_ms = thread::scope(|scope| {
+        for (subject, role) in schedule.roles.iter().enumerate().filter(|(_, role)| role.habit != Habit::Batched) {
             scope.spawn(move || writers::own(stage, subject));
             if role.habit == Habit::Sharing && schedule.old_member.is_none() {
                 scope.spawn(move || writers::visit(stage, subject));
             }
         }
         for node in 0..schedule.nodes {
-            for reader in readers::READERS {
-                scope.spawn(move || readers::repeat(stage.at(node), reader));
+            for (namespace, reader) in
+                schedule.namespaces().iter().flat_map(|one| readers::READERS.map(|reader| (one, reader)))
+            {
+                scope.spawn(move || readers::repeat(stage.at(node).within(namespace), reader));
             }
+        }
+        if schedule.nodes == 1 {
+            scope.spawn(move || rehearsals::operate(stage, data, &|| Server::prepared(&[], &properties(schedule))));
         }
         scope.spawn(|| writers::operate(stage));
         scope.spawn(|| {
@@ -84,9 +99,9 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
         nodes.iter_mut().for_each(|node| node.server.kill9());
         watch.join().expect("the watch doesn't panic")
     });
-    let history = stage.history.lock().clone();
+    let history = History { slack_ms: *slack_ms.as_ref().unwrap_or(&0), ..stage.history.lock().clone() };
     let logs = nodes.iter().enumerate().map(|(number, node)| format!("== node {number}\n{}", node.server.whole_log()));
-    Run { history, starvation, log: logs.collect() }
+    Run { history, starvation: slack_ms.err(), log: logs.collect() }
 }
 
 /// Returns the addresses of all members, or `None` for a single node.
@@ -94,8 +109,7 @@ fn members(nodes: &[Node]) -> Option<Vec<SocketAddr>> {
     (nodes.len() > 1).then(|| nodes.iter().map(|node| node.server.address()).collect())
 }
 
-/// Starts the nodes. Returns the port of an instance that is always healthy. Without one, the protect threshold would
-/// show all others as healthy.
+/// Starts the nodes, and returns the open port of the anchor.
 fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
     let members = members(nodes);
     for (number, node) in nodes.iter_mut().enumerate() {
@@ -105,16 +119,21 @@ fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
     if let Some(members) = members {
         settled(&members);
     }
-    let anchor = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let anchor = TcpListener::bind(("127.0.0.1", stage.anchor.number)).expect("a free port");
     anchor.set_nonblocking(true).expect("an open socket");
     let instance = [
         ("serviceName", format!("G@@{SERVICE}")),
         ("ip", "127.0.0.1".into()),
-        ("port", anchor.local_addr().expect("an address").port().to_string()),
+        ("port", stage.anchor.number.to_string()),
         ("ephemeral", "false".into()),
     ];
     for node in 0..nodes.len() {
-        Http::of_operator(stage.at(node), PATIENCE).call("POST", "/ns/instance", &instance).expect("a first instance");
+        for seat in stage.schedule.namespaces().iter().map(|namespace| stage.at(node).within(namespace)) {
+            Http::of_operator(seat, PATIENCE).call("POST", "/ns/instance", &instance).expect("a first instance");
+        }
+    }
+    if stage.schedule.has_auth {
+        records::set_up(&mut Http::of_operator(stage.at(0), PATIENCE)).expect("a user with a role");
     }
     stage.history.lock().begin_ms = stage.now_ms();
     anchor
@@ -144,20 +163,22 @@ impl Node {
     fn suffer(&mut self, seat: Seat<'_>, fault: Fault) {
         let stage = seat.stage;
         assert_eq!(self.server.ended(), None, "the node has ended by itself");
+        let needs_disk = matches!(fault, Fault::End(End::PowerCut) | Fault::BlockedStart | Fault::LoseFile);
+        let _disk = needs_disk.then(|| stage.disk.lock());
         let from = stage.now_ms();
         let mut has_served = false;
         match fault {
-            Fault::Start => {
+            Fault::Start => has_served = self.start(seat),
+            Fault::BlockedStart => self.machine.without_token_key(|| {
                 self.server.spawn();
-                // On a full disk, the node serves without being ready. A member may refuse, if it lacks data.
-                wait_until(PATIENCE, "the first list", || {
-                    let reply = readers::list_by_http(seat, &mut Http::of_library(seat, PATIENCE));
-                    has_served = reply.is_ok();
-                    match reply {
-                        Err(Failure::Sent(Answer::Refused(_))) if stage.schedule.nodes > 1 => Ok(()),
-                        reply => reply.map_err(|why| format!("{why:?}")),
-                    }
-                });
+                assert!(!self.server.wait_end(PATIENCE).success(), "a start without its token key");
+            }),
+            Fault::LoseFile => {
+                let mut files = rehearsals::files(&self.machine.data());
+                files.retain(|file| rehearsals::is_of_log(file));
+                // A compaction may have been faster.
+                let _ = std::fs::remove_file(&files[self.rng.usize(..files.len())]);
+                stage.wait(REWRITE_MS);
             }
             Fault::FailedStart(ms) => {
                 self.server.spawn();
@@ -198,7 +219,26 @@ impl Node {
         }
         seat.record_fault(from, fault);
         if has_served {
-            self.server.assert_undamaged();
+            let report = Http::of_operator(seat, PATIENCE).call("GET", "/ns/operator/restore", &[]).expect("a report");
+            assert!(parse(&report)["damage"].is_null(), "{report}");
         }
+    }
+
+    /// Starts the process, and waits for its first answer. Returns whether that is a list.
+    fn start(&mut self, seat: Seat<'_>) -> bool {
+        let stage = seat.stage;
+        self.server.spawn();
+        if stage.schedule.has_auth && stage.token.get().is_none() {
+            self.server.wait_ready().expect("a first start");
+            let token = Http::of_operator(seat, PATIENCE).log_in().expect("a login");
+            stage.token.set(token).expect("the first token");
+        }
+        // On a full disk, the node serves without being ready. A member may refuse, if it lacks data.
+        wait_for_ok(PATIENCE, "the first list", || {
+            match readers::list_by_http(seat, &mut Http::of_library(seat, PATIENCE)) {
+                Err(Failure::Sent(Answer::Refused(_))) if stage.schedule.nodes > 1 => Ok(false),
+                reply => reply.map(|()| true).map_err(|why| format!("{why:?}")),
+            }
+        })
     }
 }

@@ -6,13 +6,17 @@
 use fastrand::Rng;
 
 use crate::episodes::{self, MEMBERS};
-use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Transport};
+use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Record, Transport};
 
 const FAULTS_MS: u64 = 60_000;
 /// The node's `nacre.grpc.return-ms`.
 pub(crate) const RETURN_MS: u64 = 14_000;
 /// The calm after the faults is longer than every timeout.
 const CALM_MS: u64 = 32_000;
+/// A downtime of this many ms counts as long, however the node has ended.
+const LONG_MS: u64 = MAX_DOWNTIME_MS * 13 / 10;
+/// The clients of a single node use these namespaces, and the same service in each.
+const NAMESPACES: [&str; 2] = ["", "prod"];
 /// A member may also stay unfit for a while.
 const CLUSTER_CALM_MS: u64 = 60_000;
 
@@ -35,6 +39,10 @@ pub(crate) enum Habit {
     Sharing,
     /// It dies for good when its member fails it, as if both were on one machine.
     Doomed,
+    /// It is restless, and registers the next subject too, in one batch.
+    Batching,
+    /// The client of the previous subject acts for it.
+    Batched,
 }
 
 /// The client that owns one instance or configuration.
@@ -44,6 +52,7 @@ pub(crate) struct Role {
     pub(crate) transport: Transport,
     pub(crate) is_healthy: bool,
     pub(crate) habit: Habit,
+    pub(crate) namespace: &'static str,
     /// The seed of its own decisions.
     pub(crate) seed: u64,
 }
@@ -55,6 +64,7 @@ pub(crate) struct Schedule {
     /// The member that runs the last release.
     pub(crate) old_member: Option<usize>,
     pub(crate) durability: Durability,
+    pub(crate) has_auth: bool,
     /// Whether the store is compacted all the time.
     pub(crate) compacts: bool,
     /// The longest pause of a publisher or the operator, in ms. A long one lets the store come to rest.
@@ -68,9 +78,39 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
+    /// Returns the schedule of a single node, which has operators too.
     pub(crate) fn of(seed: u64) -> Self {
+        let mut rng = Rng::with_seed(seed.rotate_left(16));
+        let mut schedule = Self { has_auth: rng.u8(..3) > 0, ..Self::basic(seed) };
+        let role = |kind, transport, habit| Role { kind, transport, is_healthy: true, habit, namespace: "", seed: 0 };
+        let batched = Kind::Connected { timeout_ms: RETURN_MS, is_probed: false };
+        schedule.roles.extend([Habit::Batching, Habit::Batched].map(|habit| role(batched, Transport::Grpc, habit)));
+        let mut records = vec![Record::Namespace, Record::ServiceSettings, Record::GrayRelease];
+        records.extend([Record::User, Record::Role, Record::Permission].into_iter().filter(|_| schedule.has_auth));
+        schedule.roles.extend(records.into_iter().map(|one| role(Kind::Record(one), Transport::Http, Habit::Restless)));
+        let mut namespace = "";
+        for role in &mut schedule.roles {
+            namespace = match (role.habit, role.kind) {
+                (Habit::Batched, _) => namespace,
+                (_, Kind::Record(Record::Namespace)) => "",
+                _ => pick(&mut rng, &NAMESPACES),
+            };
+            *role = Role { namespace, seed: rng.u64(..), ..*role };
+        }
+        schedule.faults = with_mistakes(&schedule, &mut rng);
+        schedule
+    }
+
+    /// Returns the namespaces in which the clients are.
+    pub(crate) fn namespaces(&self) -> &'static [&'static str] {
+        if self.nodes == 1 { &NAMESPACES } else { &NAMESPACES[..1] }
+    }
+
+    /// Returns the part that a single node and a cluster have in common.
+    fn basic(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
         Self {
+            has_auth: false,
             seed,
             nodes: 1,
             old_member: None,
@@ -97,12 +137,19 @@ impl Schedule {
             durability: Durability::Synced,
             pace_ms: pick(&mut rng, &[2_500, 6_000]),
             calm_ms: CLUSTER_CALM_MS,
-            ..Self::of(seed)
+            ..Self::basic(seed)
         };
         // Neighbours in the list begin at different members, so each member gets a client of each habit.
         for habit in [Habit::Steady, Habit::Sharing, Habit::Doomed].into_iter().flat_map(|habit| [habit; MEMBERS]) {
             let kind = Kind::Connected { timeout_ms: RETURN_MS, is_probed: false };
-            schedule.roles.push(Role { kind, transport: Transport::Grpc, is_healthy: true, habit, seed: rng.u64(..) });
+            schedule.roles.push(Role {
+                kind,
+                transport: Transport::Grpc,
+                is_healthy: true,
+                habit,
+                namespace: "",
+                seed: rng.u64(..),
+            });
         }
         schedule
     }
@@ -129,9 +176,30 @@ fn roles(rng: &mut Rng) -> Vec<Role> {
         transport,
         is_healthy: rng.u8(..5) > 0,
         habit: Habit::Restless,
+        namespace: "",
         seed: rng.u64(..),
     })
     .collect()
+}
+
+/// Adds the mistakes of operators to the faults: starts that can't succeed, and removals of files from a running node.
+fn with_mistakes(schedule: &Schedule, rng: &mut Rng) -> Vec<Planned> {
+    let mut faults = Vec::new();
+    let mut losses = rng.u8(..2);
+    let mut is_full = false;
+    for mut planned in schedule.faults.iter().copied() {
+        if planned.fault == Fault::Start && planned.wait_ms == LONG_MS && schedule.has_auth && rng.bool() {
+            planned.wait_ms /= 2;
+            faults.push(Planned { fault: Fault::BlockedStart, ..planned });
+        }
+        faults.push(planned);
+        is_full ^= matches!(planned.fault, Fault::FillDisk | Fault::FreeDisk);
+        if planned.fault == Fault::Start && !is_full && losses > 0 && rng.bool() {
+            losses -= 1;
+            faults.push(Planned { wait_ms: rng.u64(..2_000), fault: Fault::LoseFile, ..planned });
+        }
+    }
+    faults
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -161,13 +229,12 @@ fn faults(rng: &mut Rng) -> Vec<(u64, Fault)> {
         choices.extend((pauses && state == State::Up).then_some(Fault::Pause));
         choices.extend(cuts.then_some(Fault::End(End::PowerCut)));
         let fault = pick(rng, &choices);
-        let long_ms = MAX_DOWNTIME_MS * 13 / 10;
         let wait_ms = match (state, fault) {
             (State::Down, Fault::Start) => {
-                pick(rng, &[0, 0, 0, 0, 1_500, MAX_DOWNTIME_MS * 87 / 100, long_ms, long_ms])
+                pick(rng, &[0, 0, 0, 0, 1_500, MAX_DOWNTIME_MS * 87 / 100, LONG_MS, LONG_MS])
             }
             (State::Down, _) => 0,
-            (State::Up | State::Paused, _) => pick(rng, &[0, 0, 1_000, 2_500, 2_500, 4_000, long_ms]) + rng.u64(..800),
+            (State::Up | State::Paused, _) => pick(rng, &[0, 0, 1_000, 2_500, 2_500, 4_000, LONG_MS]) + rng.u64(..800),
         };
         match fault {
             Fault::Start | Fault::Resume => state = State::Up,

@@ -1,12 +1,13 @@
 //! Holds what all threads of a run share: the addresses, the time, and the history that they write.
 
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Span, Subject};
+use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Record, Span, Subject};
 use crate::schedule::Schedule;
 use crate::server::Port;
 
@@ -18,8 +19,15 @@ pub(crate) struct Stage<'s> {
     /// The address for HTTP and the port for gRPC of each node.
     nodes: Vec<(SocketAddr, u16)>,
     pub(crate) history: Mutex<History>,
+    /// The administrator's token, if the node has authentication. All clients use it.
+    pub(crate) token: OnceLock<String>,
+    /// Whoever has a file on the node's disk open holds this lock, and so do the faults that don't allow that.
+    pub(crate) disk: Mutex<()>,
     /// The port of each subject, by which readers recognize an instance.
     ports: Vec<Port>,
+    /// The port of an instance in each namespace that is always healthy. Without one, the protect threshold would show
+    /// all others as healthy.
+    pub(crate) anchor: Port,
     began: Instant,
     /// When the calm ends, or `u64::MAX` during the faults.
     end_ms: AtomicU64,
@@ -36,12 +44,24 @@ impl<'s> Stage<'s> {
             durability: schedule.durability,
             old_member: schedule.old_member,
             nodes: vec![Node::default(); nodes.len()],
+            rehearsals: Vec::new(),
+            slack_ms: 0,
             begin_ms: 0,
             subjects: subjects.collect(),
             end_ms: 0,
         };
         let ports = schedule.roles.iter().map(|_| Port::reserve()).collect();
-        Self { schedule, nodes, history: history.into(), ports, began: Instant::now(), end_ms: u64::MAX.into() }
+        Self {
+            schedule,
+            nodes,
+            history: history.into(),
+            token: OnceLock::new(),
+            disk: Mutex::new(()),
+            ports,
+            anchor: Port::reserve(),
+            began: Instant::now(),
+            end_ms: u64::MAX.into(),
+        }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
@@ -76,30 +96,53 @@ impl<'s> Stage<'s> {
         SocketAddr::from(([127, 0, 0, 1 + u8::from(is_elsewhere)], self.ports[subject].number))
     }
 
-    pub(crate) fn instances(&self) -> impl Iterator<Item = usize> {
-        (0..self.ports.len()).filter(|subject| self.schedule.roles[*subject].kind != Kind::Configuration)
-    }
-
-    pub(crate) fn configurations(&self) -> impl Iterator<Item = usize> {
-        (0..self.ports.len()).filter(|subject| self.schedule.roles[*subject].kind == Kind::Configuration)
+    /// Returns the place from which the client of a subject uses a node.
+    pub(crate) fn seat_of(&self, subject: usize, node: usize) -> Seat<'_> {
+        self.at(node).within(self.schedule.roles[subject].namespace)
     }
 
     pub(crate) fn at(&self, node: usize) -> Seat<'_> {
         let (http, grpc_port) = self.nodes[node];
-        Seat { stage: self, node, http, grpc_port }
+        Seat { stage: self, node, http, grpc_port, namespace: "" }
     }
 }
 
-/// The stage, as seen by somebody who uses one node.
+/// The stage, as seen by somebody who uses one namespace at one node.
 #[derive(Clone, Copy)]
 pub(crate) struct Seat<'s> {
     pub(crate) stage: &'s Stage<'s>,
     pub(crate) node: usize,
     pub(crate) http: SocketAddr,
     pub(crate) grpc_port: u16,
+    pub(crate) namespace: &'static str,
 }
 
 impl Seat<'_> {
+    pub(crate) fn within(self, namespace: &'static str) -> Self {
+        Self { namespace, ..self }
+    }
+
+    /// Returns the subjects in this namespace whose kind `is_wanted`.
+    fn subjects(self, is_wanted: fn(Kind) -> bool) -> Vec<usize> {
+        let roles = self.stage.schedule.roles.iter().enumerate();
+        roles.filter(|(_, role)| role.namespace == self.namespace && is_wanted(role.kind)).map(|(at, _)| at).collect()
+    }
+
+    pub(crate) fn instances(self) -> Vec<usize> {
+        self.subjects(Kind::is_instance)
+    }
+
+    pub(crate) fn configurations(self) -> Vec<usize> {
+        self.subjects(|kind| kind == Kind::Configuration)
+    }
+
+    pub(crate) fn records(self) -> Vec<(usize, Record)> {
+        let record = |at: usize| {
+            if let Kind::Record(record) = self.stage.schedule.roles[at].kind { Some((at, record)) } else { None }
+        };
+        self.subjects(|_| true).into_iter().filter_map(record).collect()
+    }
+
     /// Records an act that has begun at `from` and ends now.
     pub(crate) fn record(self, subject: usize, from: u64, act: Act) {
         let mut history = self.stage.history.lock();

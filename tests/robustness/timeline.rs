@@ -4,25 +4,28 @@
 
 use crate::history::{Durability, End, Fault, History, MAX_DOWNTIME_MS, Span};
 
-/// The scheduler may delay anything by this many ms. A run with a longer stall is not judged.
-pub(crate) const SLACK_MS: u64 = 500;
+/// A node that has crashed may have run for this many ms after its last sign of life on the disk.
+pub(crate) const UNNOTED_MS: u64 = MAX_DOWNTIME_MS / 5;
 /// The windows that the durability modes `interval` and `written` may lose.
 const INTERVAL_MS: u64 = 100;
 const WRITTEN_MS: u64 = 1_000;
 /// A node notices within this many ms that its disk has room again.
 const RECOVERY_MS: u64 = 3_000;
+/// A node that has woken up notes its time within this many ms.
+const TICK_MS: u64 = 100;
 /// libfaketime shows a step of the clock within this many ms.
 const CLOCK_LAG_MS: u64 = 2_000;
 
 pub(crate) struct Timeline<'h> {
     durability: Durability,
+    slack_ms: u64,
     faults: &'h [(Span, Fault)],
     /// The life of each process, from its launch to its end.
     runs: Vec<Span>,
     pauses: Vec<Span>,
     /// The times in which the node was serving for certain, and was not paused.
     awake: Vec<Span>,
-    /// The times in which a full disk may have kept the node from writing.
+    /// The times in which a full disk or a lost file may have kept the node from writing.
     full: Vec<Span>,
     /// The part of `awake` that is not in `full`.
     writable: Vec<Span>,
@@ -33,6 +36,18 @@ pub(crate) struct Timeline<'h> {
 /// Returns how many ms of `spans` lie `within` a time.
 fn overlap_ms(spans: &[Span], within: Span) -> u64 {
     spans.iter().map(|span| span.to.min(within.to).saturating_sub(span.from.max(within.from))).sum()
+}
+
+/// Returns the time from which `ms` of the sorted `spans` have passed until `to`, or 0 if they are too short.
+fn rewind(spans: &[Span], to: u64, mut ms: u64) -> u64 {
+    for span in spans.iter().rev().filter(|span| span.from < to) {
+        let end = span.to.min(to);
+        if end - span.from >= ms {
+            return end - ms;
+        }
+        ms -= end - span.from;
+    }
+    0
 }
 
 fn without(mut spans: Vec<Span>, holes: &[Span]) -> Vec<Span> {
@@ -78,16 +93,20 @@ impl<'h> Timeline<'h> {
             let is_over = |to: &u64| overlap_ms(&awake, Span::new(full.to, *to)) >= RECOVERY_MS;
             Span::new(full.from, (full.to..history.end_ms).step_by(10).find(is_over).unwrap_or(history.end_ms))
         };
-        let full: Vec<_> = pairs(history, node, |fault| fault == Fault::FillDisk, |fault| fault == Fault::FreeDisk)
+        let mut full: Vec<_> = pairs(history, node, |fault| fault == Fault::FillDisk, |fault| fault == Fault::FreeDisk)
             .map(outer)
             .map(recovered)
             .collect();
+        full.extend(
+            history.nodes[node].faults.iter().filter(|(_, fault)| *fault == Fault::LoseFile).map(|(span, _)| *span),
+        );
         let writable = without(awake.clone(), &full);
         let cuts_to =
             |to| pairs(history, node, move |fault| fault == Fault::Cut(to), move |fault| fault == Fault::Mend(to));
         let cuts = (0..history.nodes.len()).map(|to| cuts_to(to).map(outer).collect()).collect();
         Self {
             durability: history.durability,
+            slack_ms: history.slack_ms,
             faults: &history.nodes[node].faults,
             runs,
             pauses: pauses().map(inner).collect(),
@@ -143,30 +162,22 @@ impl<'h> Timeline<'h> {
     }
 
     /// Returns the time from which the node has been awake for `awake_ms` until `to`, or the launch of its process.
-    pub(crate) fn back_from(&self, to: u64, mut awake_ms: u64) -> u64 {
-        let launch = self.run_at(to).from;
-        for awake in self.awake.iter().rev().filter(|awake| (launch..to).contains(&awake.from)) {
-            let length = awake.to.min(to) - awake.from;
-            if length >= awake_ms {
-                return awake.to.min(to) - awake_ms;
-            }
-            awake_ms -= length;
-        }
-        launch
+    pub(crate) fn back_from(&self, to: u64, awake_ms: u64) -> u64 {
+        rewind(&self.awake, to, awake_ms).max(self.run_at(to).from)
     }
 
     /// Whether one process may have run for `timeout_ms` within this time.
     pub(crate) fn may_time_out(&self, silence: Span, timeout_ms: u64) -> bool {
         self.runs.iter().filter(|run| run.touches(silence)).any(|run| {
             let both = Span::new(run.from.max(silence.from), run.to.min(silence.to));
-            both.to.saturating_sub(both.from) - overlap_ms(&self.pauses, both) + SLACK_MS >= timeout_ms
+            both.to.saturating_sub(both.from) - overlap_ms(&self.pauses, both) + self.slack_ms >= timeout_ms
         })
     }
 
     /// Whether the durability mode allows the loss of a change that was acknowledged in `change`, up to `until_ms`.
     pub(crate) fn may_lose(&self, change: Span, until_ms: u64) -> bool {
         let is_within =
-            |window_ms: u64, fault: Span| self.awake_ms(Span::new(change.to, fault.from)) < window_ms + SLACK_MS;
+            |window_ms: u64, fault: Span| self.awake_ms(Span::new(change.to, fault.from)) < window_ms + self.slack_ms;
         // With `interval`, a change stays in memory if the disk fills up within its window.
         let mut is_stuck = false;
         let since = Span::new(change.from.saturating_sub(INTERVAL_MS), until_ms);
@@ -176,7 +187,7 @@ impl<'h> Timeline<'h> {
                 _ if span.to < change.from => false,
                 (Durability::Written, Fault::End(End::PowerCut)) => is_within(WRITTEN_MS, *span),
                 (Durability::Interval, Fault::End(_)) if is_stuck => {
-                    self.writable_ms(Span::new(change.to, span.from)) < INTERVAL_MS + SLACK_MS
+                    self.writable_ms(Span::new(change.to, span.from)) < INTERVAL_MS + self.slack_ms
                 }
                 (Durability::Interval, Fault::End(end)) => *end != End::Stop && is_within(INTERVAL_MS, *span),
                 _ => false,
@@ -188,6 +199,30 @@ impl<'h> Timeline<'h> {
         false
     }
 
+    /// Returns the time from which the node has been able to write for `writable_ms` until `to`, in whichever process.
+    pub(crate) fn stored_until(&self, to: u64, writable_ms: u64) -> u64 {
+        rewind(&self.writable, to, writable_ms)
+    }
+
+    /// Whether no process of the node ran in this time.
+    pub(crate) fn is_down(&self, span: Span) -> bool {
+        !self.runs.iter().any(|run| run.touches(span))
+    }
+
+    /// Whether the node's clock has shown a long time from a sign of life at `earlier_ms` or before, to `later_ms`.
+    pub(crate) fn is_long_ago(&self, earlier_ms: u64, later_ms: u64) -> bool {
+        let unseen = Span::new(rewind(&self.awake, earlier_ms, UNNOTED_MS + CLOCK_LAG_MS), later_ms);
+        let goes_back = |(span, fault): &(Span, Fault)| matches!(fault, Fault::Clock(..0)) && span.touches(unseen);
+        later_ms > earlier_ms + MAX_DOWNTIME_MS + UNNOTED_MS && !self.faults.iter().any(goes_back)
+    }
+
+    /// Whether the process that ran at `at_ms` has certainly begun after a long downtime.
+    pub(crate) fn follows_long_downtime(&self, at_ms: u64) -> bool {
+        let launch = self.run_at(at_ms).from;
+        let previous = self.runs.iter().rfind(|run| run.from < launch);
+        previous.is_some_and(|run| self.is_long_ago(run.to, launch))
+    }
+
     /// Whether a process was launched `within` this time after a downtime that its clock may show as a long one.
     pub(crate) fn has_long_downtime(&self, within: Span) -> bool {
         let starts = self.faults.iter().filter(|(_, fault)| is_launch(*fault));
@@ -196,7 +231,8 @@ impl<'h> Timeline<'h> {
             let ended_ms = self.awake.iter().rfind(|awake| awake.from < start.from).expect("an earlier run").to;
             let stop =
                 self.faults.iter().rfind(|(span, fault)| *fault == Fault::End(End::Stop) && span.from < start.from);
-            let noted_ms = self.back_from(ended_ms - 1, SLACK_MS / 2).max(stop.map_or(0, |(span, _)| span.from));
+            let noted_ms =
+                self.back_from(ended_ms - 1, TICK_MS + self.slack_ms).max(stop.map_or(0, |(span, _)| span.from));
             let downtime = Span::new(noted_ms, start.to);
             let steps_s = |until_ms: u64| {
                 let unseen = Span::new(downtime.from.saturating_sub(CLOCK_LAG_MS), until_ms);

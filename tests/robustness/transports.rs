@@ -19,6 +19,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 /// goes for all requests about ephemeral instances.
 pub(crate) const SHORT_PATIENCE: Duration = Duration::from_secs(3);
 
+pub(crate) const PASSWORD: &str = "correct-horse-battery";
+
 /// Why a request has not succeeded.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Failure {
@@ -38,27 +40,58 @@ pub(crate) fn answer_of<T>(reply: Reply<T>) -> Option<Answer> {
     }
 }
 
+pub(crate) fn parse(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}
+
+/// Turns "not found" into `None`.
+pub(crate) fn if_found(reply: Reply<String>) -> Reply<Option<String>> {
+    if reply == Err(Failure::Sent(Answer::NotFound)) { Ok(None) } else { reply.map(Some) }
+}
+
 /// A client that keeps its connection. So the first request after a restart of the node fails.
 pub(crate) struct Http {
     client: client::Client,
     headers: Vec<(String, String)>,
+    namespace: &'static str,
 }
 
 impl Http {
     pub(crate) fn of_operator(seat: Seat<'_>, patience: Duration) -> Self {
-        Self { client: client::Client::with_timeout(seat.http, patience), headers: Vec::new() }
+        let client = client::Client::with_timeout(seat.http, patience);
+        let http = Self { client, headers: Vec::new(), namespace: seat.namespace };
+        seat.stage.token.get().into_iter().fold(http, |http, token| http.with_token(token))
+    }
+
+    pub(crate) fn with_token(self, token: &str) -> Self {
+        self.with("Authorization", &format!("Bearer {token}"))
+    }
+
+    pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
+        self.headers.retain(|(known, _)| known != name);
+        self.headers.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Returns a token of the administrator.
+    pub(crate) fn log_in(&mut self) -> Reply<String> {
+        let answer =
+            self.call("POST", "/auth/login", &[("username", "nacos".into()), ("password", PASSWORD.into())])?;
+        Ok(parse(&answer)["accessToken"].as_str().expect("a token").to_owned())
     }
 
     pub(crate) fn of_library(seat: Seat<'_>, patience: Duration) -> Self {
-        let headers = [("User-Agent", "Nacos-Java-Client:v1.4.8"), ("Long-Pulling-Timeout", "10000")];
-        Self {
-            headers: headers.map(|(name, value)| (name.into(), value.into())).into(),
-            ..Self::of_operator(seat, patience)
-        }
+        Self::of_operator(seat, patience)
+            .with("User-Agent", "Nacos-Java-Client:v1.4.8")
+            .with("Long-Pulling-Timeout", "10000")
     }
 
     pub(crate) fn call(&mut self, method: &str, path: &str, pairs: &[(&str, String)]) -> Reply<String> {
-        let answer = match self.client.send(method, &format!("/nacos/v1{path}?{}", form(pairs)), &self.headers, None) {
+        let mut query = form(pairs);
+        if !self.namespace.is_empty() {
+            query += &format!("&namespaceId={0}&tenant={0}", self.namespace);
+        }
+        let answer = match self.client.send(method, &format!("/nacos/v1{path}?{query}"), &self.headers, None) {
             Ok(answer) => answer,
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => return Err(Failure::Unsent),
             Err(_) => return Err(Failure::Sent(Answer::Lost)),
@@ -67,7 +100,10 @@ impl Http {
         match answer.status {
             200 if text.contains("\"code\":20404") => Err(Failure::Sent(Answer::NotFound)),
             200 => Ok(text),
-            400 if text.contains("instance not found") => Err(Failure::Sent(Answer::NotFound)),
+            400 if text.contains("instance not found") || text.contains("service not exist") => {
+                Err(Failure::Sent(Answer::NotFound))
+            }
+            500 if path == "/ns/service" && text.contains("not found!") => Err(Failure::Sent(Answer::NotFound)),
             404 => Err(Failure::Sent(Answer::NotFound)),
             status => Err(Failure::Sent(Answer::Refused(format!("{status} {text:.120}")))),
         }
@@ -78,6 +114,7 @@ impl Http {
 pub(crate) struct Grpc {
     client: grpc_client::Client,
     runtime: Runtime,
+    namespace: &'static str,
 }
 
 impl Grpc {
@@ -88,16 +125,18 @@ impl Grpc {
             socket.set_nodelay(true).ok()?;
             let mut client = grpc_client::Client::try_over(socket, seat.grpc_port).await?;
             client.patience = patience;
+            seat.stage.token.get().into_iter().for_each(|token| client.log_in(token));
             client.try_request("ServerCheckRequest", json!({})).await.ok()?;
             let introduction = json!({"clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {}});
             client.open_stream(Some(introduction)).await.ok()?;
             client.receive().await.map(|_| client)
         };
         let client = runtime.block_on(async { timeout(patience, connecting).await.ok()? });
-        Ok(Self { client: client.ok_or(Failure::Unsent)?, runtime })
+        Ok(Self { client: client.ok_or(Failure::Unsent)?, runtime, namespace: seat.namespace })
     }
 
-    pub(crate) fn call(&mut self, kind: &str, content: Value) -> Reply<Value> {
+    pub(crate) fn call(&mut self, kind: &str, mut content: Value) -> Reply<Value> {
+        content[if kind.starts_with("Config") { "tenant" } else { "namespace" }] = self.namespace.into();
         let sent = self.runtime.block_on(self.client.try_request(kind, content));
         let (_, answer) = sent.map_err(|_| Failure::Sent(Answer::Lost))?;
         match answer["errorCode"].as_u64() {

@@ -1,19 +1,25 @@
 //! Tests the judge: for each rule, histories that break it, and similar ones that an exception excuses.
 
+use serde_json::json;
+
 use crate::history::Act::{Beat, Died, Launched, Put, Read, Remove, Takeover, Update};
 use crate::history::Answer::{Done, Lost, NotFound, Refused};
 use crate::history::Durability::{Interval, Synced, Written};
-use crate::history::Fault::{Clock, FillDisk, FreeDisk, Pause, Resume, Start};
+use crate::history::Fault::{BlockedStart, Clock, FailedStart, FillDisk, FreeDisk, LoseFile, Pause, Resume, Start};
 use crate::history::Kind::{Configuration, Persistent};
 use crate::history::{
     Act, Complaint, Durability, End, Event, Fault, History, Kind, Node, Setting, Shown, Span, Subject, Transport, View,
 };
 use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS, judge};
+use crate::readers::{read_text, sort_hosts};
 use crate::schedule::Schedule;
+use crate::tally::Tally;
+use crate::writers::text_of;
 
 pub(crate) const BEATING: Kind = Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 30_000 };
 const PROBED: Kind = Kind::Connected { timeout_ms: 15_000, is_probed: true };
+const UNPROBED: Kind = Kind::Connected { timeout_ms: 15_000, is_probed: false };
 pub(crate) const KILL: Fault = Fault::End(End::Kill);
 const CUT: Fault = Fault::End(End::PowerCut);
 const STOP: Fault = Fault::End(End::Stop);
@@ -25,22 +31,34 @@ const PUSHED: Act = Read(View::Pushed(Transport::Grpc), Some(Shown::plain(1)));
 pub(crate) const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
 
 /// Events with their times in seconds.
-type Timed<'a, T> = &'a [(u64, T)];
+pub(crate) type Timed<'a, T> = &'a [(u64, T)];
 /// The rule that is broken, and what has happened.
 type Row<'a> = (Option<Rule>, Kind, Timed<'a, Fault>, Timed<'a, Act>);
 
 /// Returns a history that begins with a start and version 1, and ends with a removal that all readers see. In each
-/// second, the acts come before the faults.
-fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
+/// second, the acts come before the faults, but a lost answer ends after them.
+pub(crate) fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
     let ending = VIEWS_OF_CLIENTS.map(|view| (99, Read(view, None)));
     let acts = [&[(1, Put(1, Done))], acts, &[(90, Remove(Done))], &ending].concat();
-    let events =
-        acts.into_iter().map(|(s, act)| Event { span: Span::new(s * 1_000, s * 1_000 + 10), node: 0, act }).collect();
+    let event = |(s, act): (u64, Act)| {
+        let length_ms = if act.answer() == Some(&Lost) { 100 } else { 10 };
+        Event { span: Span::new(s * 1_000, s * 1_000 + length_ms), node: 0, act }
+    };
+    let events = acts.into_iter().map(event).collect();
     let faults =
         [(0, Start)].iter().chain(faults).map(|(s, fault)| (Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
     let subjects = vec![Subject { kind, is_healthy: true, events }];
     let nodes = vec![Node { faults: faults.collect(), complaints: Vec::new() }];
-    History { durability: Synced, old_member: None, nodes, subjects, begin_ms: 1_000, end_ms: 100_000 }
+    History {
+        durability: Synced,
+        old_member: None,
+        nodes,
+        subjects,
+        rehearsals: Vec::new(),
+        slack_ms: 500,
+        begin_ms: 1_000,
+        end_ms: 100_000,
+    }
 }
 
 #[track_caller]
@@ -65,6 +83,12 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, &[], &[(51, Beat(NotFound))]),
         (Some(Kept), PROBED, &[], &[(2, DRAIN), (4, Put(1, Done)), (5, THERE)]),
         (None, PROBED, &[], &[(2, DRAIN), (3, Died), (4, Put(1, Done)), (5, THERE)]),
+        (Some(Heals), PROBED, &[], &[(2, DRAIN), (5, Beat(Done)), (6, Died), (12, Launched), (13, Put(1, Done)), (14, MISSING)]),
+        (None, PROBED, &[], &[(2, DRAIN), (5, Beat(Done)), (6, Died), (7, Launched), (13, Put(1, Done)), (14, MISSING)]),
+        (None, UNPROBED, &[], &[(2, DRAIN), (3, Died), (4, Put(1, Done)), (5, THERE)]),
+        (Some(Kept), Configuration, &[], &[(4, Remove(NotFound))]),
+        (Some(Kept), Configuration, &[], &[(4, Read(LIST, Some(read_text("1 with other words"))))]),
+        (None, Configuration, &[], &[(4, Read(LIST, Some(read_text(&text_of(1)))))]),
         (None, BEATING, &[], &[(2, DRAIN), (3, MISSING), (4, Put(1, Done)), (5, THERE)]),
 
         (Some(NoGap), BEATING, &[(5, KILL), (14, Start)], &[(15, MISSING)]),
@@ -77,11 +101,13 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(NoGap), BEATING, &[(5, Pause), (19, Resume), (20, KILL), (21, Start)], &[(22, MISSING)]),
         (Some(NoGap), BEATING, &[(2, FillDisk), (3, STOP), (4, Start), (16, STOP), (17, Start)], &[(18, MISSING)]),
         (Some(NoGap), BEATING, &[(5, KILL), (20, Start), (21, KILL), (22, Start)], &[(21, Beat(Done)), (23, MISSING)]),
-        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover), (18, MISSING)]),
-        (Some(NoGap), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover), (9, MISSING)]),
+        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (18, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (9, MISSING)]),
 
         (Some(Heals), BEATING, &[(5, KILL), (20, Start)], &[(21, Beat(Done)), (22, MISSING)]),
         (Some(Heals), BEATING, &[], &[(20, Beat(Done)), (21, UNHEALTHY)]),
+        (Some(Heals), BEATING, &[], &[(2, UNHEALTHY)]),
+        (None, BEATING, &[], &[(20, Put(1, Done)), (21, UNHEALTHY)]),
         (Some(Heals), BEATING, &[(3, FillDisk)], &[(4, Beat(no()))]),
         (Some(Heals), PROBED, &[(3, FillDisk)], &[(4, Put(1, no()))]),
         (None, PROBED, &[(3, FillDisk)], &[(4, Put(2, no()))]),
@@ -91,6 +117,12 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(Goes), BEATING, &[], &[(34, UNHEALTHY)]),
         (None, BEATING, &[(20, KILL), (21, Start)], &[(34, THERE)]),
         (None, BEATING, &[(5, Pause), (30, Resume)], &[(34, THERE)]),
+        (Some(Goes), BEATING, &[(5, KILL), (20, Start)], &[(21, THERE)]),
+        (Some(Goes), BEATING, &[(5, KILL), (12, BlockedStart), (20, Start)], &[(21, THERE)]),
+        (None, BEATING, &[(5, KILL), (12, FailedStart(9)), (13, KILL), (20, Start)], &[(21, THERE)]),
+        (None, BEATING, &[(5, KILL), (6, Clock(-600)), (20, Start)], &[(21, THERE)]),
+        (Some(Goes), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (19, THERE)]),
+        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Beat(Done)), (19, THERE)]),
         (Some(Goes), PROBED, &[], &[(5, Beat(Done)), (6, Died), (8, THERE)]),
         (None, PROBED, &[], &[(5, Beat(Done)), (6, Died), (7, Launched), (8, THERE)]),
 
@@ -103,6 +135,12 @@ fn each_rule_is_broken_unless_an_exception_applies() {
 
         (Some(Recovers), Configuration, &[(3, FillDisk), (5, FreeDisk)], &[(9, Put(2, no()))]),
         (None, Configuration, &[(3, FillDisk), (5, FreeDisk)], &[(6, Put(2, no()))]),
+        (Some(Recovers), Configuration, &[(3, LoseFile)], &[(9, Put(2, no()))]),
+        (Some(Recovers), Configuration, &[], &[(4, Put(2, Lost))]),
+        (Some(Recovers), Configuration, &[], &[(4, Put(2, NotFound))]),
+        (Some(Recovers), BEATING, &[], &[(4, Update(Setting::REGISTERED, Lost))]),
+        (None, Configuration, &[(5, KILL), (6, Start)], &[(7, Put(2, Lost))]),
+        (Some(Recovers), Configuration, &[(5, KILL), (6, Start)], &[(7, Put(2, Lost)), (8, Put(2, Lost))]),
     ];
     for (rule, kind, faults, acts) in table {
         assert_breaks(&history(*kind, faults, acts), *rule);
@@ -130,12 +168,58 @@ fn each_durability_mode_may_only_lose_its_window() {
 }
 
 #[test]
+fn the_judge_only_allows_the_slack_that_was_measured() {
+    let mut lossy = history(Configuration, &[(5, KILL), (9, Start)], &[(5, Put(2, Done)), (10, THERE)]);
+    lossy.nodes[0].faults[1].0 = Span::new(5_560, 5_570);
+    for (slack_ms, rule) in [(50, Some(Kept)), (500, None)] {
+        assert_breaks(&History { durability: Interval, slack_ms, ..lossy.clone() }, rule);
+    }
+}
+
+#[test]
+fn an_answer_must_come_in_time_unless_the_node_is_paused() {
+    for (faults, rule) in [([(5, KILL), (6, Start)], Some(Recovers)), ([(7, Pause), (80, Resume)], None)] {
+        let mut late = history(Configuration, &faults, &[(7, Put(2, Done))]);
+        late.subjects[0].events[1].span.to = 81_000;
+        assert_breaks(&late, rule);
+    }
+}
+
+#[test]
+fn a_list_has_each_host_once_and_no_unknown_one() {
+    let host = |port: u16| json!({"ip": "127.0.0.1", "port": port, "weight": 1.0});
+    for (ports, rule) in [(&[1][..], None), (&[1, 1], Some(Kept)), (&[1, 2], Some(Kept))] {
+        let mut listed = history(Persistent, &[], &[]);
+        let stray = sort_hosts(&ports.iter().copied().map(host).collect(), &[([127, 0, 0, 1], 1).into()]).err();
+        listed.nodes[0].complaints.extend(stray.map(|stray| (Span::new(2_000, 2_000), stray)));
+        assert_breaks(&listed, rule);
+    }
+}
+
+#[test]
+fn a_batch_fails_if_it_has_proved_too_little() {
+    let full = || Tally { passed: 10, changes: 1, compactions: 1, refusals_on_full_disk: 1, ..Tally::default() };
+    assert_eq!(full().fault(), None);
+    assert_eq!(Tally { passed: 1, compactions: 0, ..full() }.fault(), None);
+    for weak in [
+        Tally { changes: 0, ..full() },
+        Tally { compactions: 0, ..full() },
+        Tally { refusals_on_full_disk: 0, ..full() },
+        Tally { rehearsals: Some((0, 9)), ..full() },
+        Tally { starved: (0..11).collect(), ..full() },
+    ] {
+        assert!(weak.fault().is_some(), "{weak:?}");
+    }
+}
+
+#[test]
 fn a_node_must_recover_for_all_readers() {
     let sound = history(Persistent, &[(3, FillDisk), (5, FreeDisk)], &[]);
     for (at_ms, complaint, rule) in [
         (4_000, Complaint::NotReady(String::new()), None),
         (9_000, Complaint::NotReady(String::new()), Some(Recovers)),
         (4_000, Complaint::RefusedRead(String::new()), Some(Recovers)),
+        (4_000, Complaint::Unreachable, Some(Recovers)),
         (4_000, Complaint::Broken(String::new()), Some(Recovers)),
     ] {
         let mut troubled = sound.clone();

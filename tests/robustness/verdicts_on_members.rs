@@ -28,7 +28,16 @@ fn history(kind: Kind, alive_s: u64, faults: Timed<'_, Fault>, acts: Timed<'_, A
     for (s, node, fault) in faults {
         nodes[*node].faults.push((Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
     }
-    History { durability: Durability::Synced, old_member: None, nodes, subjects, begin_ms: 1_000, end_ms: 200_000 }
+    History {
+        durability: Durability::Synced,
+        old_member: None,
+        nodes,
+        subjects,
+        rehearsals: Vec::new(),
+        slack_ms: 500,
+        begin_ms: 1_000,
+        end_ms: 200_000,
+    }
 }
 
 /// Cuts these ways from the second 20 to the second 70.

@@ -6,8 +6,9 @@ use std::time::Duration;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use crate::grpc_client::instance_request;
-use crate::history::{Act, Answer, Kind, Setting, Transport};
+use crate::grpc_client::{batch_request, instance_request};
+use crate::history::{Act, Answer, Complaint, Kind, Setting, Transport};
+use crate::records;
 use crate::schedule::{Habit, Role, pick};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, SHORT_PATIENCE, answer_of};
@@ -36,6 +37,8 @@ struct Owner<'s> {
     version: u32,
     http: Http,
     grpc: Option<Grpc>,
+    /// Whether the last registration was made on this gRPC connection.
+    is_registered: bool,
     /// The port of the instance, which is open while its process lives.
     port: Option<TcpListener>,
 }
@@ -46,14 +49,18 @@ pub(crate) fn own(stage: &Stage<'_>, subject: usize) {
     let mut rng = Rng::with_seed(role.seed);
     let mut owner = Owner::new(stage, subject);
     let (period_ms, longest_ms) = match role.kind {
-        Kind::Configuration => (200, stage.schedule.pace_ms),
+        Kind::Configuration | Kind::Record(_) => (200, stage.schedule.pace_ms),
         _ => (rng.u64(500..3_000), pick(&mut rng, &[6_000, 25_000, 60_000]).max(stage.schedule.pace_ms)),
     };
     let mut decision_ms = 0;
     loop {
         if stage.now_ms() >= decision_ms && !stage.is_calm() {
             owner.decide(&mut rng);
-            decision_ms = if role.habit == Habit::Restless { stage.now_ms() + rng.u64(..longest_ms) } else { u64::MAX };
+            decision_ms = if matches!(role.habit, Habit::Restless | Habit::Batching) {
+                stage.now_ms() + rng.u64(..longest_ms)
+            } else {
+                u64::MAX
+            };
         }
         owner.work();
         if !stage.wait(period_ms) {
@@ -86,8 +93,14 @@ pub(crate) fn visit(stage: &Stage<'_>, subject: usize) {
 }
 
 fn patience(stage: &Stage<'_>, role: Role) -> Duration {
-    let is_ephemeral = matches!(role.kind, Kind::Beating { .. } | Kind::Connected { .. });
-    if is_ephemeral && stage.schedule.nodes > 1 { SHORT_PATIENCE } else { PATIENCE }
+    if role.kind.is_ephemeral() && stage.schedule.nodes > 1 { SHORT_PATIENCE } else { PATIENCE }
+}
+
+/// Returns the content of a configuration: its version, and noise that soon uses up what the store has reserved on a
+/// full disk.
+pub(crate) fn text_of(version: u32) -> String {
+    let mut rng = Rng::with_seed(version.into());
+    format!("{version} {}", (0..3_000).map(|_| rng.alphanumeric()).collect::<String>())
 }
 
 /// Returns the parameters that name an instance.
@@ -103,15 +116,41 @@ fn naming(stage: &Stage<'_>, subject: usize, service: &str) -> Vec<(&'static str
 impl<'s> Owner<'s> {
     fn new(stage: &'s Stage<'s>, subject: usize) -> Self {
         let role = stage.schedule.roles[subject];
-        let seat = stage.at(subject % stage.schedule.nodes);
+        let seat = stage.seat_of(subject, subject % stage.schedule.nodes);
         let http = Http::of_library(seat, patience(stage, role));
-        Self { stage, seat, subject, role, phase: Phase::Dead, version: 0, http, grpc: None, port: None }
+        Self {
+            stage,
+            seat,
+            subject,
+            role,
+            phase: Phase::Dead,
+            version: 0,
+            http,
+            grpc: None,
+            is_registered: false,
+            port: None,
+        }
+    }
+
+    /// Returns the subjects that this client acts for.
+    fn subjects(&self) -> std::ops::RangeInclusive<usize> {
+        self.subject..=self.subject + usize::from(self.role.habit == Habit::Batching)
+    }
+
+    fn record(&self, from: u64, act: &Act) {
+        self.subjects().for_each(|subject| self.seat.record(subject, from, act.clone()));
+    }
+
+    /// Notes that a request which began at `from` has found no node.
+    fn miss(&mut self, from: u64) {
+        self.seat.complain(from, Complaint::Unreachable);
+        self.move_on();
     }
 
     /// Goes on to the next member, if there is one.
     fn move_on(&mut self) {
         if self.stage.schedule.nodes > 1 {
-            self.seat = self.stage.at((self.seat.node + 1) % self.stage.schedule.nodes);
+            self.seat = self.stage.seat_of(self.subject, (self.seat.node + 1) % self.stage.schedule.nodes);
             self.http = Http::of_library(self.seat, patience(self.stage, self.role));
             self.grpc = None;
         }
@@ -122,13 +161,14 @@ impl<'s> Owner<'s> {
         self.phase = Phase::Dead;
         self.port = None;
         self.grpc = None;
-        self.seat.record(self.subject, from, Act::Died);
+        self.record(from, &Act::Died);
     }
 
     fn decide(&mut self, rng: &mut Rng) {
         let from = self.stage.now_ms();
         let choices: &[Phase] = match (self.role.kind, self.phase) {
             (Kind::Configuration, _) => &[Phase::Putting, Phase::Putting, Phase::Putting, Phase::Removing],
+            (Kind::Record(_), _) => &[Phase::Putting, Phase::Removing],
             (_, Phase::Putting | Phase::Holding) => {
                 &[Phase::Putting, Phase::Removing, Phase::CutOff, Phase::Dead, Phase::Dead]
             }
@@ -136,18 +176,24 @@ impl<'s> Owner<'s> {
             _ => &[Phase::Putting],
         };
         let before = std::mem::replace(&mut self.phase, pick(rng, choices));
+        // A node may end a connection that has been idle, which would look like a lost answer.
+        self.http = Http::of_library(self.seat, patience(self.stage, self.role));
+        self.grpc.take_if(|_| !self.role.kind.is_ephemeral() || before == Phase::Removed);
         match self.phase {
-            Phase::Putting if self.role.kind == Kind::Configuration => self.version += 1,
+            Phase::Putting if matches!(self.role.kind, Kind::Record(record) if records::is_account(record)) => {
+                self.version = 1
+            }
+            Phase::Putting if !self.role.kind.is_instance() => self.version += 1,
             Phase::Putting if before == Phase::Dead => {
                 self.version += 1;
                 let bind = || TcpListener::bind(self.stage.address(self.subject)).map_err(|error| error.to_string());
                 let port = self.port.insert(wait_for_ok(Duration::from_secs(10), "the port of an instance", bind));
                 port.set_nonblocking(true).expect("an open socket");
-                self.seat.record(self.subject, from, Act::Launched);
+                self.record(from, &Act::Launched);
             }
             Phase::CutOff => {
                 self.grpc = None;
-                self.seat.record(self.subject, from, Act::CutOff);
+                self.record(from, &Act::CutOff);
             }
             Phase::Dead => self.die(),
             _ => {}
@@ -162,27 +208,37 @@ impl<'s> Owner<'s> {
         if self.phase == Phase::Holding {
             self.beat();
         }
-        let is_put = match self.phase {
-            Phase::Putting => true,
-            Phase::Removing => false,
-            _ => return,
-        };
+        if !matches!(self.phase, Phase::Putting | Phase::Removing) {
+            return;
+        }
+        let connecting_ms = self.stage.now_ms();
         if self.role.transport == Transport::Grpc && self.grpc.as_mut().is_none_or(|grpc| grpc.listen(0).is_err()) {
             self.grpc = Grpc::connect(self.seat, patience(self.stage, self.role)).ok();
+            self.is_registered = false;
         }
+        // A deregistration only removes a whole batch on its own connection. The Java client also registers again first.
+        let is_put = self.phase == Phase::Putting || (self.role.habit == Habit::Batching && !self.is_registered);
         let from = self.stage.now_ms();
-        let reply = match self.role.transport {
-            Transport::Http => self.change_by_http(is_put),
-            Transport::Grpc => self.change_by_grpc(is_put),
+        let reply = match (self.role.kind, self.role.transport) {
+            (Kind::Record(record), _) if is_put => {
+                records::put(Http::of_operator(self.seat, PATIENCE), record, self.version)
+            }
+            (Kind::Record(record), _) => records::remove(Http::of_operator(self.seat, PATIENCE), record),
+            (_, Transport::Http) => self.change_by_http(is_put),
+            (_, Transport::Grpc) => self.change_by_grpc(is_put),
         };
-        let Some(answer) = answer_of(reply) else { return self.move_on() };
+        let Some(answer) = answer_of(reply) else { return self.miss(connecting_ms) };
         let has_failed = answer != Answer::Done;
         match answer {
-            Answer::Done => self.phase = if is_put { Phase::Holding } else { Phase::Removed },
+            Answer::Done if is_put => {
+                self.is_registered = true;
+                self.phase = if self.phase == Phase::Putting { Phase::Holding } else { self.phase };
+            }
+            Answer::Done | Answer::NotFound if !is_put => self.phase = Phase::Removed,
             Answer::Lost => self.grpc = None,
-            Answer::NotFound | Answer::Refused(_) => {}
+            Answer::Done | Answer::NotFound | Answer::Refused(_) => {}
         }
-        self.seat.record(self.subject, from, if is_put { Act::Put(self.version, answer) } else { Act::Remove(answer) });
+        self.record(from, &if is_put { Act::Put(self.version, answer) } else { Act::Remove(answer) });
         if has_failed {
             self.move_on();
         }
@@ -197,12 +253,12 @@ impl<'s> Owner<'s> {
             (Kind::Connected { .. }, Some(grpc)) => answer_of(grpc.listen(0).and_then(|_| grpc.check_health())),
             _ => return,
         };
-        let Some(answer) = answer else { return self.move_on() };
+        let Some(answer) = answer else { return self.miss(from) };
         let has_failed = !matches!(answer, Answer::Done | Answer::NotFound);
         if answer == Answer::NotFound || (answer != Answer::Done && self.grpc.take().is_some()) {
             self.phase = Phase::Putting;
         }
-        self.seat.record(self.subject, from, Act::Beat(answer));
+        self.record(from, &Act::Beat(answer));
         if has_failed && self.role.habit == Habit::Doomed {
             self.die();
         } else if has_failed {
@@ -220,16 +276,11 @@ impl<'s> Owner<'s> {
         metadata
     }
 
-    /// Returns the version, and noise that soon uses up what the store has reserved on a full disk.
-    fn text(&self) -> String {
-        let mut rng = Rng::with_seed(self.version.into());
-        format!("{} {}", self.version, (0..3_000).map(|_| rng.alphanumeric()).collect::<String>())
-    }
-
     fn change_by_http(&mut self, is_put: bool) -> Reply<()> {
         let method = if is_put { "POST" } else { "DELETE" };
         if self.role.kind == Kind::Configuration {
-            let pairs = [("dataId", self.subject.to_string()), ("group", "G".into()), ("content", self.text())];
+            let pairs =
+                [("dataId", self.subject.to_string()), ("group", "G".into()), ("content", text_of(self.version))];
             return self.http.call(method, "/cs/configs", &pairs).map(drop);
         }
         let mut pairs = naming(self.stage, self.subject, SERVICE);
@@ -240,18 +291,24 @@ impl<'s> Owner<'s> {
 
     fn change_by_grpc(&mut self, is_put: bool) -> Reply<()> {
         let (kind, content) = if self.role.kind == Kind::Configuration {
-            let content = json!({"dataId": self.subject.to_string(), "group": "G", "content": self.text()});
+            let content = json!({"dataId": self.subject.to_string(), "group": "G", "content": text_of(self.version)});
             (if is_put { "ConfigPublishRequest" } else { "ConfigRemoveRequest" }, content)
         } else {
-            let address = self.stage.address(self.subject);
             let is_ephemeral = self.role.kind != Kind::Persistent;
-            let instance = json!({
-                "ip": address.ip(), "port": address.port(), "ephemeral": is_ephemeral,
-                "healthy": self.role.is_healthy, "metadata": self.metadata(),
-            });
-            let content =
-                instance_request(if is_put { "registerInstance" } else { "deregisterInstance" }, SERVICE, instance);
-            (if is_ephemeral { "InstanceRequest" } else { "PersistentInstanceRequest" }, content)
+            let instance = |subject| {
+                let address = self.stage.address(subject);
+                json!({
+                    "ip": address.ip(), "port": address.port(), "ephemeral": is_ephemeral,
+                    "healthy": self.role.is_healthy, "metadata": self.metadata(),
+                })
+            };
+            let action = if is_put { "registerInstance" } else { "deregisterInstance" };
+            if is_put && self.role.habit == Habit::Batching {
+                ("BatchInstanceRequest", batch_request(SERVICE, &self.subjects().map(instance).collect::<Vec<_>>()))
+            } else {
+                let content = instance_request(action, SERVICE, instance(self.subject));
+                (if is_ephemeral { "InstanceRequest" } else { "PersistentInstanceRequest" }, content)
+            }
         };
         self.grpc.as_mut().ok_or(Failure::Unsent)?.call(kind, content).map(drop)
     }
@@ -260,26 +317,28 @@ impl<'s> Owner<'s> {
 /// Drains and updates instances, and gives their addresses to other services, until the calm begins.
 pub(crate) fn operate(stage: &Stage<'_>) {
     let mut rng = Rng::with_seed(!stage.schedule.seed);
-    let instances: Vec<_> = stage.instances().collect();
+    let instances: Vec<_> =
+        stage.schedule.namespaces().iter().flat_map(|one| stage.at(0).within(one).instances()).collect();
     for weight in 2.. {
         if !stage.wait(rng.u64(..stage.schedule.pace_ms / 2)) || stage.is_calm() {
             return;
         }
         let subject = pick(&mut rng, &instances);
         let from = stage.now_ms();
-        let seat = stage.at(rng.usize(..stage.schedule.nodes));
+        let seat = stage.seat_of(subject, rng.usize(..stage.schedule.nodes));
         let mut http = Http::of_operator(seat, patience(stage, stage.schedule.roles[subject]));
         let act = if rng.u8(..3) == 0 {
             let pairs = naming(stage, subject, &format!("newcomer-{weight}"));
-            answer_of(http.call("POST", "/ns/instance", &pairs)).map(|_| Act::Takeover)
+            answer_of(http.call("POST", "/ns/instance", &pairs)).map(Act::Takeover)
         } else {
             let setting = Setting { weight, is_enabled: rng.u8(..4) > 0 };
             let mut pairs = naming(stage, subject, SERVICE);
             pairs.extend([("weight", weight.to_string()), ("enabled", setting.is_enabled.to_string())]);
             answer_of(http.call("PATCH", "/ns/instance", &pairs)).map(|answer| Act::Update(setting, answer))
         };
-        if let Some(act) = act {
-            seat.record(subject, from, act);
+        match act {
+            Some(act) => seat.record(subject, from, act),
+            None => seat.complain(from, Complaint::Unreachable),
         }
     }
 }

@@ -1,0 +1,67 @@
+//! Tests the judge with rehearsals, as `verdicts` does for what clients see.
+
+use crate::history::Act::{Put, Remove};
+use crate::history::Answer::Done;
+use crate::history::Fault::Start;
+use crate::history::Origin::{Backup, Copy, Spoilt, SpoiltKey};
+use crate::history::Outcome::{Damaged, Failed, Whole};
+use crate::history::{History, Kind, Origin, Outcome, Record, Rehearsal, Shown, Span};
+use crate::judge::Rule::NeverLies;
+use crate::verdicts::{KILL, assert_breaks, history};
+
+/// A user is removed in the second 10, and an instance in the second 11. A configuration gets its version 2 in the second
+/// 12. The node is down from 50 to 55.
+fn with_rehearsal(rehearsal: Rehearsal) -> History {
+    let faults = [(50, KILL), (55, Start)];
+    let mut all = history(Kind::Record(Record::User), &faults, &[(10, Remove(Done))]);
+    let lasting = Kind::Beating { unhealthy_ms: 90_000, timeout_ms: 90_000 };
+    all.subjects.extend(history(lasting, &faults, &[(11, Remove(Done))]).subjects);
+    all.subjects.extend(history(Kind::Configuration, &faults, &[(12, Put(2, Done))]).subjects);
+    History { rehearsals: vec![rehearsal], ..all }
+}
+
+/// Returns a state with these versions of the three subjects. 0 stands for a missing one.
+fn state(versions: [u32; 3]) -> Outcome {
+    Whole(versions.map(|version| (version > 0).then_some(Shown::plain(version))).into())
+}
+
+fn rehearsal(origin: Origin, taken_s: u64, is_sound: bool, outcome: Outcome) -> Rehearsal {
+    let taken = Span::new(taken_s * 1_000 + 100, taken_s * 1_000 + 200);
+    Rehearsal { origin, steps: Vec::new(), taken, merged: None, is_sound, outcome, run_ms: 100 }
+}
+
+#[test]
+fn a_copy_is_whole_or_damaged() {
+    let reported = || Damaged("users, passwords and permissions".into());
+    for (is_lie, origin, taken_s, is_sound, outcome) in [
+        (false, Copy, 51, true, state([0, 0, 2])),
+        (true, Copy, 51, true, state([1, 0, 2])),
+        (true, Copy, 51, true, state([0, 0, 0])),
+        (false, Copy, 12, true, state([1, 1, 1])),
+        (true, Copy, 12, true, state([1, 1, 2])),
+        (true, Copy, 30, true, state([1, 1, 1])),
+        (false, Copy, 30, false, reported()),
+        (true, Copy, 51, false, reported()),
+        (true, Backup, 30, false, reported()),
+        (false, Spoilt, 51, false, reported()),
+        (true, Spoilt, 51, false, Damaged("batch 7".into())),
+        (true, Spoilt, 51, true, reported()),
+        (true, Spoilt, 51, false, state([0, 0, 2])),
+        (true, Spoilt, 51, false, Failed(String::new())),
+        (false, SpoiltKey, 51, false, Failed(String::new())),
+        (true, SpoiltKey, 51, true, Failed(String::new())),
+    ] {
+        assert_breaks(&with_rehearsal(rehearsal(origin, taken_s, is_sound, outcome)), is_lie.then_some(NeverLies));
+    }
+}
+
+#[test]
+fn a_merge_brings_back_all_but_old_ephemeral_instances() {
+    for (is_lie, taken_s, versions) in
+        [(false, 51, [1, 0, 1]), (true, 51, [1, 1, 1]), (true, 51, [0, 0, 2]), (false, 16, [1, 1, 1])]
+    {
+        let merged =
+            Rehearsal { merged: Some(Span::new(8_000, 8_100)), ..rehearsal(Copy, taken_s, true, state(versions)) };
+        assert_breaks(&with_rehearsal(merged), is_lie.then_some(NeverLies));
+    }
+}
