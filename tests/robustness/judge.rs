@@ -74,7 +74,7 @@ fn require(holds: bool, rule: Rule, why: &'static str) -> Check {
     if holds { Ok(()) } else { Err((rule, why)) }
 }
 
-/// Returns the earliest breach of each rule, so that a frequent fault doesn't hide a rare one.
+/// Returns the earliest breach of each rule by a subject and by a whole node, so that a frequent fault hides no rare one.
 pub(crate) fn judge(history: &History) -> Vec<Breach> {
     let network = Network::of(history);
     let mut breaches = Vec::new();
@@ -113,8 +113,8 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
         note(history.end_ms, String::new(), ends_alike(history, subject));
     }
     breaches.retain(|breach| history.old_member.is_none() || matches!(breach.rule, Rule::Kept | Rule::Recovers));
-    breaches.sort_by_key(|breach| (breach.rule, breach.at_ms));
-    breaches.dedup_by_key(|breach| breach.rule);
+    breaches.sort_by_key(|breach| (breach.rule, breach.subject.is_some(), breach.at_ms));
+    breaches.dedup_by_key(|breach| (breach.rule, breach.subject.is_some()));
     breaches
 }
 
@@ -293,7 +293,9 @@ impl Trial<'_> {
             let mut takeovers =
                 deeds().filter(|deed| *deed.act == Act::Takeover(Answer::Done) && run.contains(deed.span));
             let limit_ms = TAKEOVER_MS + GRACE_MS + case.history.slack_ms;
-            takeovers.any(|deed| self.timeline.awake_ms(Span::new(deed.span.to, read.from)) > limit_ms)
+            // As in Nacos, an update counts as a heartbeat of a 1.x client. It only fails to end a presumption.
+            (case.is_connected() || !deeds().any(|deed| matches!(deed.act, Act::Update(..))))
+                && takeovers.any(|deed| self.timeline.awake_ms(Span::new(deed.span.to, read.from)) > limit_ms)
         };
         case.subject.kind.is_ephemeral()
             && !case.network.is_cluster()

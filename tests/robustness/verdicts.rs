@@ -123,6 +123,7 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, &[(5, KILL), (6, Clock(-600)), (20, Start)], &[(21, THERE)]),
         (Some(Goes), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (19, THERE)]),
         (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Beat(Done)), (19, THERE)]),
+        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Update(Setting::REGISTERED, Done)), (19, THERE)]),
         (Some(Goes), PROBED, &[], &[(5, Beat(Done)), (6, Died), (8, THERE)]),
         (None, PROBED, &[], &[(5, Beat(Done)), (6, Died), (7, Launched), (8, THERE)]),
 

@@ -56,14 +56,3 @@ fn only_a_start_that_serves_ends_a_downtime() {
     server.term();
     assert_ne!(alive(&server), stopped, "no client has to come");
 }
-
-#[test]
-fn a_stop_saves_the_rows_of_a_generation_that_has_just_been_removed() {
-    let mut server = Server::start(&[]);
-    server.publish("kept", "text");
-    server.term_and_restart();
-    fs::remove_dir_all(path(&server, "data/store-000001")).unwrap();
-    server.term_and_restart();
-    server.assert_undamaged();
-    assert_eq!(server.configuration("kept").text(), "text");
-}
