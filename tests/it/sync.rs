@@ -170,7 +170,7 @@ fn subscriptions_cause_no_sync_and_renewals_no_write() {
     match trace.map(Trace::counts) {
         Ok(calls) => {
             say(&format!("sync test: {SUBSCRIPTIONS} subscriptions and as many renewals: {calls:?}"));
-            assert_eq!(calls.fdatasync, 0);
+            assert_eq!(calls.fdatasync, 1, "only the tail is synced, when it lists the generation");
             // These are the syncs in the background. On a slow machine, the same subscriptions need more of them.
             assert!(calls.fsync < u64::from(SUBSCRIPTIONS) / 10, "{calls:?}");
         }

@@ -107,6 +107,20 @@ fn no_leftover_of_a_compaction_brings_a_row_back() {
     }
 }
 
+/// Such a release goes on writing, and leaves the list as it is.
+#[test]
+fn the_list_does_not_count_after_a_release_without_one_has_run() {
+    let mut life = Life::with_removal();
+    let outdated = fs::read(life.dir.path().join("tail")).unwrap();
+    life.compact();
+    life.restart();
+    life.write(&[instance("a", 3, 1.0)]);
+    let left = image(life.dir.path());
+    edit(&left.path().join("tail"), |bytes| bytes[1_024..].copy_from_slice(&outdated[1_024..]));
+    drop_list(left.path());
+    assert_eq!(verified_start(left.path()), (life.content, None));
+}
+
 #[test]
 fn a_kill_between_the_list_and_current_is_no_damage() {
     let mut life = Life::with_removal();
@@ -240,6 +254,10 @@ fn verify_covers_the_raft_log_and_the_token_key() {
         let verdict = tools::verify(&job(left.path())).unwrap();
         assert!(!verdict.is_sound() && verdict.to_string().contains(said), "{verdict}");
     }
+    let left = image(life.dir.path());
+    remove(&left.path().join("lock"));
+    fs::create_dir(left.path().join("lock")).unwrap();
+    assert!(!tools::verify(&job(left.path())).unwrap().is_sound());
 }
 
 #[test]

@@ -82,6 +82,8 @@ pub fn verify(job: &Job<'_>) -> Result<Verdict> {
     reading.rows.0.values().for_each(|row| texts.take(row));
     found.damage.extend(texts.broken().take(MAX_PLACES));
     found.damage.extend(raft_damage(&job.dir, reading.is_in_use)?);
+    let locks = [job.dir.join(LOCK), job.dir.join(RAFT_LOG).join(LOCK)].into_iter().filter(|lock| lock.is_dir());
+    found.damage.extend(locks.map(|lock| format!("{} is a folder, so no node starts: remove it", lock.display())));
     let mut unchecked = None;
     match token_key::read(&job.dir) {
         Ok(_) => {}
