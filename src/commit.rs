@@ -490,19 +490,7 @@ impl Committer {
                 self.look_after_store(looked);
             }
         }
-        if let Some((_, pause)) = self.retry {
-            // When the process ends, everything in memory is lost. So make a last attempt to replace the broken store.
-            // The disk may have free space by now.
-            self.mend(pause);
-        }
-        if let Err(error) = self.store.check_in_place() {
-            self.note_failure(&error);
-            self.mend(Duration::ZERO);
-        }
-        self.store.note_ahead(self.time.ahead_ms());
-        let stopped_ms = self.store.closing_ms(wall_now_ms());
-        restore::Unhealthy::write(&self.registry, &self.options.store, stopped_ms);
-        self.store.close(self.registry.row_count() as u64, stopped_ms)
+        self.close_store()
     }
 
     /// Lets other threads run as long as they add commands to the queue.

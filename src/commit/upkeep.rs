@@ -1,7 +1,8 @@
-//! Looks after the store between two batches: compacts it, measures its disk, and replaces it after a failure.
+//! Looks after the store between two batches: compacts it, measures its disk, replaces it after a failure, and closes it.
 
 use std::time::{Duration, Instant};
 
+use super::restore::Unhealthy;
 use super::{Committer, wall_now_ms};
 use crate::model::Row;
 use crate::registry::RowCursor;
@@ -105,6 +106,23 @@ impl Committer {
                 self.retry = Some((Instant::now() + pause, pause));
             }
         }
+    }
+
+    /// Saves what only memory has, and closes the store.
+    pub(super) fn close_store(mut self) -> crate::error::Result<()> {
+        if let Some((_, pause)) = self.retry {
+            // When the process ends, everything in memory is lost. So make a last attempt to replace the broken store.
+            // The disk may have free space by now.
+            self.mend(pause);
+        }
+        if let Err(error) = self.store.check_in_place() {
+            self.note_failure(&error);
+            self.mend(Duration::ZERO);
+        }
+        self.store.note_ahead(self.time.ahead_ms());
+        let stopped_ms = self.store.closing_ms(wall_now_ms());
+        Unhealthy::write(&self.registry, &self.options.store, stopped_ms);
+        self.store.close(self.registry.row_count() as u64, stopped_ms)
     }
 
     /// Lets the store measure its disk, if it is time for that. Returns whether a compaction should begin.
