@@ -4,8 +4,10 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::clock::{now_ms, wrong_by};
-use crate::grpc::client::Client;
+use crate::grpc::client::{Client, instance_request};
 use crate::machine::Machine;
 use crate::presumed::{LASTING, beat, offered, register_three};
 use crate::requests::{Requests, instance_target};
@@ -76,6 +78,27 @@ async fn an_unchanged_registration_needs_no_disk() {
         let changed = instance_target("s", "127.0.0.9", 1, &format!("weight=2&{LASTING}"));
         server.ask("POST", &changed).expect_refusal(500, "no space");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_deregistration_removes_the_batch_that_a_full_disk_has_kept() {
+    let Some((machine, mut server)) = start(&[]) else { return };
+    let port = server.enable_grpc();
+    server.set_variable("NACRE_GRPC_RETURN_MS", "600000");
+    server.crash();
+    let batch = ["127.0.0.8", "127.0.0.9"].map(|ip| json!({"ip": ip, "port": 80}));
+    Client::connect(port).await.register_batch("g", &batch).await;
+    machine.fill_disk(0);
+    server.kill9();
+    start_at(&machine, &mut server, 0);
+    let mut client = Client::connect(port).await;
+    client.register_batch("g", &batch).await;
+    let removal = instance_request("deregisterInstance", "g", batch[0].clone());
+    client.fail("InstanceRequest", removal.clone()).await;
+    machine.free_disk();
+    server.wait_ready().unwrap();
+    client.succeed("InstanceRequest", removal).await;
+    assert_eq!(client.list("g").await, [""; 0]);
 }
 
 #[test]

@@ -222,7 +222,8 @@ impl Connected {
         let Some(service) = keys.first().map(|key| key.service.clone()) else { return Ok(holders) };
         let removal = self.keeper.lock().removal(keys.clone()).map(|all| api::enqueue(&self.app, admitted, all, stamp));
         if let Some(outcome) = removal {
-            outcome?.await?;
+            let removed = async { outcome?.await }.await;
+            removed.inspect_err(|_| self.keeper.lock().note_unremoved(link.number, keys.clone()))?;
             // The replacements go along, and first, so that no peer has an empty service in between.
             let mut changed = self.keeper.lock().of_service(link.number, &service);
             changed.extend(keys);

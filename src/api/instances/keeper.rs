@@ -134,6 +134,8 @@ struct Connection {
     rhythm: Rhythm,
     /// The held instances of each service, each with the number of its registration.
     services: BTreeMap<ServiceKey, Vec<(u64, InstanceKey)>>,
+    /// The instances that the connection has let go of, but whose removal has failed.
+    unremoved: Vec<InstanceKey>,
 }
 
 /// What one connection has registered for one address.
@@ -212,8 +214,8 @@ impl Keeper {
 
     /// Adds a connection that comes from `ip`.
     pub fn open(&mut self, connection: u64, ip: IpAddr) {
-        let (rhythm, services) = Default::default();
-        self.connections.insert(connection, Connection { ip: ip.to_canonical(), rhythm, services });
+        let (rhythm, services, unremoved) = Default::default();
+        self.connections.insert(connection, Connection { ip: ip.to_canonical(), rhythm, services, unremoved });
     }
 
     /// Records the address of the client of a connection, which a proxy may name after the connection has opened.
@@ -322,14 +324,24 @@ impl Keeper {
     /// Returns the instances that no connection of this node holds, or `None` if the connection has ended. The caller
     /// takes a stamp, asks the other members, and passes what none of them holds to [`removal`](Self::removal).
     pub fn deregister(&mut self, connection: u64, named: InstanceKey, now_ms: u64) -> Option<Vec<InstanceKey>> {
-        self.connections.get(&connection)?;
-        let mut keys = self.release_where(connection, &named.service, |_| true, now_ms);
+        let unremoved = &mut self.connections.get_mut(&connection)?.unremoved;
+        let mut keys: Vec<_> = unremoved.extract_if(.., |key| key.service == named.service).collect();
+        keys.retain(|key| self.orphans.contains_key(key));
+        keys.extend(self.release_where(connection, &named.service, |_| true, now_ms));
         if !keys.contains(&named) {
             keys.push(named);
         }
         let (held, free): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| self.holds(key));
         self.note_leave(&held, now_ms);
         Some(free)
+    }
+
+    /// Notes that the removal of `keys` has failed. The next deregistration includes them, although it names only one.
+    pub(super) fn note_unremoved(&mut self, connection: u64, keys: Vec<InstanceKey>) {
+        if let Some(open) = self.connections.get_mut(&connection) {
+            open.unremoved.extend(keys);
+            open.unremoved.retain(|key| self.orphans.contains_key(key));
+        }
     }
 
     /// Returns the command that removes deregistered instances, except those that a connection holds by now.
