@@ -49,15 +49,21 @@ pub(crate) fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>
         [(0, Start)].iter().chain(faults).map(|(s, fault)| (Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
     let subjects = vec![Subject { kind, is_healthy: true, events }];
     let nodes = vec![Node { faults: faults.collect(), complaints: Vec::new() }];
+    history_of(nodes, subjects, 100_000)
+}
+
+/// Returns the history of a busy machine, on which the clients begin after a second.
+pub(crate) fn history_of(nodes: Vec<Node>, subjects: Vec<Subject>, end_ms: u64) -> History {
+    let rehearsals = Vec::new();
     History {
         durability: Synced,
         old_member: None,
         nodes,
         subjects,
-        rehearsals: Vec::new(),
+        rehearsals,
         slack_ms: 500,
         begin_ms: 1_000,
-        end_ms: 100_000,
+        end_ms,
     }
 }
 

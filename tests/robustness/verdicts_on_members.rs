@@ -4,10 +4,10 @@ use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove
 use crate::history::Answer::{Done, NotFound, Refused};
 use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
 use crate::history::Kind::{Configuration, Persistent};
-use crate::history::{Act, Complaint, Durability, Event, Fault, History, Kind, Node, Setting, Span, Subject};
+use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Setting, Span, Subject};
 use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS};
-use crate::verdicts::{BEATING, DRAIN, KILL, MISSING, THERE, UNHEALTHY, assert_breaks};
+use crate::verdicts::{BEATING, DRAIN, KILL, MISSING, THERE, UNHEALTHY, assert_breaks, history_of};
 
 const GRPC: Kind = Kind::Connected { timeout_ms: 14_000, is_probed: false };
 
@@ -28,16 +28,7 @@ fn history(kind: Kind, alive_s: u64, faults: Timed<'_, Fault>, acts: Timed<'_, A
     for (s, node, fault) in faults {
         nodes[*node].faults.push((Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
     }
-    History {
-        durability: Durability::Synced,
-        old_member: None,
-        nodes,
-        subjects,
-        rehearsals: Vec::new(),
-        slack_ms: 500,
-        begin_ms: 1_000,
-        end_ms: 200_000,
-    }
+    history_of(nodes, subjects, 200_000)
 }
 
 /// Cuts these ways from the second 20 to the second 70.
