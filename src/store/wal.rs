@@ -127,7 +127,8 @@ impl Wal {
         let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };
         let mut list = found.list.beginning_at(found.list.begin.max(1));
         list.checksums.retain(|first, _| *first <= last);
-        // A stored list that lacks a generation would disown it as soon as the tail has its batches.
+        // A generation that the stored list lacks counts as foreign once the tail has its batches. So such a list must not
+        // count until it is written anew.
         let covers_all = |stored: GenerationList| list.checksums.keys().all(|first| stored.has(*first));
         let has_list = checkpoint.has_list && Tail::read_list(&folder.tail()).is_none_or(covers_all);
         let log = Self {
@@ -184,11 +185,13 @@ impl Wal {
         if free < MIN_FREE_BYTES {
             return Err(StoreError::NoSpace(format!("no space left on the device: {free} bytes are free")));
         }
+        // A generation leaves the list before it is removed, because a kill in between would look like damage.
         self.store_list()?;
         self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
         let engine = self.fence.create(self.next, Engine::create)??;
         engine.insert_marker(format1::later_schema())?;
         self.open_tail()?;
+        // The tail may be a new file, which has no list yet.
         self.store_list()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
             self.folder.set_current(self.list.begin).map_err(|error| self.unwritable("CURRENT", &error))?;

@@ -336,7 +336,8 @@ impl Keeper {
         Some(free)
     }
 
-    /// Notes that the removal of `keys` has failed. The next deregistration includes them, although it names only one.
+    /// Notes that the removal of `keys` has failed. A deregistration names only one address, so a repeated one has to
+    /// find the others here.
     pub(super) fn note_unremoved(&mut self, connection: u64, keys: Vec<InstanceKey>) {
         if let Some(open) = self.connections.get_mut(&connection) {
             open.unremoved.extend(keys);

@@ -4,8 +4,8 @@
 //! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
 //! entry keeps its rule, so that a rollback makes it a variant again.
 //!
-//! The next start trusts ephemeral instances as far as the store's own age allows. So those of a much older backup are
-//! skipped: they would be offered although their clients are gone, and would bring ended drains back.
+//! The ephemeral instances of an old backup are skipped. The next start only knows the downtime of the store, so it would
+//! offer them although their clients are gone. They would also bring back drains that have ended.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;

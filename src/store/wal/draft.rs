@@ -129,7 +129,7 @@ impl Wal {
             .promote(IMPORT, draft.first)
             .map_err(|error| StoreError::because(format!("{IMPORT} can't be renamed"), &error))?;
         self.list.checksums.extend(draft.entry.checksums);
-        // A list without the draft would disown it as soon as the tail has its batches.
+        // If the list lacked the draft, the next start would take it for a foreign generation.
         self.checkpoint.has_list = self.store_list().is_ok();
         (self.next, self.last) = (draft.next, draft.next - 1);
         self.checkpoint.batch = self.last;
