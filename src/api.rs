@@ -26,6 +26,7 @@ pub(crate) mod answered;
 pub mod app;
 pub(crate) mod backups;
 pub(crate) mod balance;
+mod checks;
 pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
@@ -38,7 +39,6 @@ pub(crate) mod journal;
 pub mod live;
 pub(crate) mod members;
 pub(crate) mod misses;
-mod names;
 pub(crate) mod namespaces;
 pub(crate) mod owner;
 pub mod records;
@@ -69,16 +69,16 @@ fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Outpu
 
 /// Like [`change`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
 async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command: Command) -> Result<Outcome> {
-    owner::keep_lifetime(app, &mut command);
+    checks::keep_lifetime(app, &mut command);
     if admitted.has_names_of_1x() {
-        names::check_for_1x(app, &command)?;
+        checks::check_for_1x(app, &command)?;
     }
     // The member that has forwarded the request gets the state of these instances, even if the change fails.
     if let Some(forwarded) = admitted.forwarded() {
         forwarded.note(&command.instances());
     }
-    configurations::preload::check_change(app, admitted, &command)?;
-    names::check(app, &command)?;
+    checks::check_preload(app, admitted, &command)?;
+    checks::check(app, &command)?;
     room::check_growth(app, &command)?;
     // A heartbeat that heals its instance undoes nothing, however old it is.
     if !command.is_observed() {
@@ -114,7 +114,7 @@ fn enqueue(
     command: Command,
     stamp: Stamp,
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
-    names::check(app, &command)?;
+    checks::check(app, &command)?;
     room::check_growth(app, &command)?;
     app.commit.enqueue_by(command, stamp, admitted.author(app))
 }

@@ -138,19 +138,6 @@ pub(crate) async fn register(app: &App, given: Given) -> Result<()> {
     super::change(app, &admitted(), command).await.map(drop)
 }
 
-/// Lets a command that replaces an instance of the owner keep its lifetime, because no client sends beats for it.
-/// This does nothing on a node without an owner, which has no roll.
-pub(super) fn keep_lifetime(app: &App, command: &mut Command) {
-    if app.state().roll.get().is_some()
-        && let Command::Register(key, instance) | Command::Replace(key, instance, _) = command
-        && key.ephemeral
-        && instance.lifetime == Lifetime::Beats
-        && app.registry.find(key).is_some_and(|slot| slot.with(|known| known.is_marked()))
-    {
-        instance.lifetime = Lifetime::Unlimited;
-    }
-}
-
 pub(crate) async fn deregister(app: &App, given: Given) -> Result<()> {
     instances::deregister_any_kind(app, &admitted(), given.request()?).await
 }

@@ -1,21 +1,16 @@
 //! Fills the registry with the data on disk when the node starts. The node serves clients only after that.
 
 mod forget;
-mod presumptions;
-mod unhealthy;
-
-use std::sync::Arc;
+mod health;
 
 use super::time::ClusterTime;
 use super::{Options, date_us, wall_now_ms};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
-use crate::model::{Instance, Row, format};
-use crate::registry::{Registry, Service, Slot};
-use crate::store::datadir::DataDir;
-use crate::store::{self, Durability, Progress, RestoreReport, Store, StoreError};
-pub(super) use presumptions::Presumptions;
-pub(super) use unhealthy::Unhealthy;
+use crate::model::{Row, format};
+use crate::registry::Registry;
+use crate::store::{Progress, RestoreReport, Store, StoreError};
+pub(super) use health::{Assumed, Presumptions, Unhealthy, begin};
 
 /// What a start does with the stored ephemeral instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,19 +28,6 @@ pub(super) struct Restored {
     pub(super) failure: Option<StoreError>,
     pub(super) time: ClusterTime,
     pub(super) presumptions: Presumptions,
-}
-
-/// The health of a restored ephemeral instance until its client is heard.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Assumed {
-    Healthy,
-    Unhealthy,
-    Dead,
-}
-
-/// Returns the folder in which a node notes the health of instances. Only a single node with a store has one.
-fn notes_dir(registry: &Registry, options: &store::Options) -> Option<DataDir> {
-    (options.durability != Durability::Off && !registry.unlisted().is_kept()).then(|| DataDir::at(&options.dir))
 }
 
 /// Opens the store on disk and fills the empty `registry` with its rows. `now_ms` is the current time of the
@@ -130,34 +112,4 @@ pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
     }
     registry.apply(row, beat_ms, false);
     time_us
-}
-
-/// Gives the restored ephemeral instances their health. The node couldn't receive heartbeats while it was down, so their
-/// timeouts start at `now_ms`.
-///
-/// Returns the number of instances that are only unhealthy because they are presumed dead.
-pub(super) fn begin(registry: &Registry, now_ms: u64, mut assume: impl FnMut(&Service, &Slot) -> Assumed) -> u64 {
-    registry.begin(now_ms);
-    let mut unhealthy = 0;
-    for service in registry.services() {
-        for slot in service.slots() {
-            // Replaying a row with a stale flag may have caused a presumption.
-            slot.end_presumption();
-            let before = slot.instance();
-            if !slot.is_ephemeral() || before.is_marked() {
-                continue;
-            }
-            let assumed = assume(&service, &slot);
-            let is_unhealthy = assumed != Assumed::Healthy;
-            unhealthy += u64::from(assumed == Assumed::Dead && before.may_be_healthy());
-            if before.healthy == is_unhealthy && before.may_be_healthy() {
-                let instance = Arc::new(Instance { healthy: !is_unhealthy, ..(*before).clone() });
-                registry.apply(Row::Instance(slot.key(service.key()), Some(instance)), 0, false);
-            }
-            if assumed == Assumed::Dead {
-                slot.presume_dead(slot.last_beat_ms());
-            }
-        }
-    }
-    unhealthy
 }

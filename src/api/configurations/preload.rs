@@ -12,10 +12,9 @@ use super::publish::Publisher;
 use super::{change_sets, plan, shared};
 use crate::api::current::is_current;
 use crate::api::{Admitted, App};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::model::Row;
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER};
-use crate::model::command::Command;
 use crate::model::configuration::RecordKey;
 use crate::model::format;
 use crate::model::settings::SettingKey;
@@ -50,14 +49,6 @@ pub(crate) fn has_data(app: &App) -> bool {
 /// Returns why the node serves no configurations yet, if it is waiting for its first ones.
 pub(in crate::api) fn obstacle(app: &App) -> Option<String> {
     shared(app).awaits_preload.load(Ordering::Acquire).then(|| "the texts of --preload are not stored yet".to_owned())
-}
-
-/// Fails if a client's change would make the cluster count as filled before it is.
-#[inline]
-pub(in crate::api) fn check_change(app: &App, admitted: &Admitted, command: &Command) -> Result<()> {
-    let Some(group) = &app.consensus else { return Ok(()) };
-    let reason = obstacle(app).filter(|_| !admitted.is_member() && group.is_agreed(command));
-    reason.map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))
 }
 
 /// Returns the work that fills a new cluster. This member is not ready until that work has ended well. A source that

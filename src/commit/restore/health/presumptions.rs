@@ -25,6 +25,7 @@ use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::PRESUMED_DEAD;
 use crate::store::{Options, Store};
 
+const TARGET: &str = "nacre::commit::restore::presumptions";
 const CELL_BYTES: usize = 8;
 /// The file has at least this many cells, which fill one block.
 const MIN_CELLS: usize = 512;
@@ -46,7 +47,7 @@ pub(in crate::commit) struct Presumptions {
     /// The number of cells that the file had when it was last saved.
     capacity: usize,
     /// Whether the file may lack an instance that is presumed dead.
-    pub(super) is_behind: bool,
+    pub(in crate::commit) is_behind: bool,
     /// Whether the last look has found no noted instance that is still presumed dead.
     is_obsolete: bool,
     looked: Option<Instant>,
@@ -90,7 +91,7 @@ fn update(dir: &DataDir, may_create: bool, write: impl FnOnce(&File) -> io::Resu
 
 impl Presumptions {
     /// Reads the note that the last run has left.
-    pub(super) fn read(registry: &Registry, options: &Options, store: &mut Store) -> Self {
+    pub(in crate::commit) fn read(registry: &Registry, options: &Options, store: &mut Store) -> Self {
         let mut note = Self { dir: super::notes_dir(registry, options), ..Self::default() };
         match note.dir.as_ref().filter(|_| store.vouches_for_note()).map(|dir| dir.read(PRESUMED_DEAD)) {
             Some(Ok(bytes)) => {
@@ -100,6 +101,7 @@ impl Presumptions {
             }
             Some(Err(error)) => {
                 tracing::warn!(
+                    target: TARGET,
                     %error,
                     "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout"
                 )
@@ -110,7 +112,7 @@ impl Presumptions {
         note
     }
 
-    pub(super) fn has(&self, service: &Service, slot: &Slot) -> bool {
+    pub(in crate::commit) fn has(&self, service: &Service, slot: &Slot) -> bool {
         !self.cells.is_empty() && self.cells.contains_key(&hash_of_slot(service, slot))
     }
 
@@ -135,6 +137,7 @@ impl Presumptions {
             store.vouch_for_note(false);
             let removed = dir.remove(PRESUMED_DEAD).and_then(|()| dir.sync());
             tracing::warn!(
+                target: TARGET,
                 %error,
                 ?removed,
                 "{PRESUMED_DEAD} can't be updated, so it doesn't count until it is written anew"
@@ -195,9 +198,10 @@ impl Presumptions {
                 self.capacity = content.len();
                 store.vouch_for_note(used > 0);
             }
-            Err(error) if used == 0 => tracing::debug!(%error, "{PRESUMED_DEAD} can't grow in advance"),
+            Err(error) if used == 0 => tracing::debug!(target: TARGET, %error, "{PRESUMED_DEAD} can't grow in advance"),
             Err(error) => {
                 tracing::warn!(
+                    target: TARGET,
                     %error,
                     "{PRESUMED_DEAD} can't be written, so a restart may list dead instances until their timeout"
                 );

@@ -16,6 +16,8 @@ use crate::registry::{Registry, Service, Slot};
 use crate::store::Options;
 use crate::store::datadir::layout::UNHEALTHY;
 
+const TARGET: &str = "nacre::commit::restore::unhealthy";
+
 /// The instances that were unhealthy at a stop, by the hashes under which members compare them.
 #[derive(Default, Serialize, Deserialize)]
 pub(in crate::commit) struct Unhealthy {
@@ -41,12 +43,12 @@ impl Unhealthy {
         if !note.instances.is_empty()
             && let Err(error) = dir.replace(UNHEALTHY, |file| file.write_all(&serde_json::to_vec(&note)?))
         {
-            tracing::warn!(%error, "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start");
+            tracing::warn!(target: TARGET, %error, "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start");
         }
     }
 
     /// Reads and removes the file. It only counts if the store was last in use at `alive_ms`.
-    pub(super) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
+    pub(in crate::commit) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
         let Some(dir) = notes_dir(registry, options) else { return Self::default() };
         let read = dir.read(UNHEALTHY).and_then(|bytes| {
             // A file that stays does no harm, because the time of the store moves on.
@@ -54,12 +56,12 @@ impl Unhealthy {
             Ok(serde_json::from_slice::<Self>(&bytes)?)
         });
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-            tracing::warn!(%error, "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout");
+            tracing::warn!(target: TARGET, %error, "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout");
         }
         read.ok().filter(|note| Some(note.stopped_ms) == alive_ms).unwrap_or_default()
     }
 
-    pub(super) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
+    pub(in crate::commit) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
         if self.instances.is_empty() {
             return Assumed::Healthy;
         }
