@@ -554,7 +554,7 @@ impl Committer {
             })
         };
         // A member that can't store refuses everything, so that its clients go to another one.
-        if appended.is_err() && !self.registry.unlisted().is_kept() {
+        if appended.is_err() && !self.registry.is_member() {
             batch.spare_unchanged(self.store.is_complete());
         }
         let stored = match (appended, self.options.on_failure) {

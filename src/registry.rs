@@ -182,6 +182,11 @@ impl Registry {
         &self.held
     }
 
+    /// Whether this node is a member of a cluster. It becomes one by [`Unlisted::keep`], before its data are restored.
+    pub(crate) fn is_member(&self) -> bool {
+        self.unlisted.is_kept()
+    }
+
     /// Notes whether all members can read rows with [`Layers`](crate::model::parts::Layers).
     #[doc(hidden)]
     pub fn allow_layers(&self, are_known: bool) {
@@ -191,7 +196,7 @@ impl Registry {
     /// Whether this node may write rows with [`Layers`](crate::model::parts::Layers).
     pub(crate) fn has_layers(&self) -> bool {
         let is_set = |flag: &AtomicBool| flag.load(Ordering::Relaxed);
-        !self.unlisted.is_kept() || is_set(&self.are_layers_known) || is_set(&self.are_layers_used)
+        !self.is_member() || is_set(&self.are_layers_known) || is_set(&self.are_layers_used)
     }
 
     /// Whether this instance exists in a cluster without health checks. Only requests change its health then.
@@ -432,7 +437,7 @@ impl Registry {
             self.are_layers_used.store(true, Ordering::Relaxed);
         }
         if let Row::Instance(key, instance) = &row
-            && self.unlisted.is_kept()
+            && self.is_member()
         {
             self.held.note_row(key, instance.as_deref());
         }

@@ -96,7 +96,7 @@ pub(super) fn restore(
 fn lead_ms(registry: &Registry, report: &RestoreReport) -> u64 {
     /// A node that was killed may have run for this many ms after its last sign of life.
     const UNNOTED_MS: u64 = crate::store::MAX_REST_MS + 60_000;
-    let downtime_ms = report.downtime_ms.filter(|_| !registry.unlisted().is_kept()).unwrap_or_default();
+    let downtime_ms = report.downtime_ms.filter(|_| !registry.is_member()).unwrap_or_default();
     report.ahead_ms.saturating_sub(downtime_ms.saturating_sub(UNNOTED_MS))
 }
 

@@ -264,7 +264,7 @@ impl Keeper {
         let is_shared = |key| self.holds.get(key).into_iter().flatten().any(|hold| hold.connection != connection);
         let earlier = open.services.get(&service).into_iter().flatten().map(|(_, key)| key);
         // A member has to ask its peers before it removes anything, because their clients may share an address.
-        let earlier = earlier.filter(|_| !self.registry.unlisted().is_kept());
+        let earlier = earlier.filter(|_| !self.registry.is_member());
         let remove = earlier.filter(|key| !named.contains(key) && !is_shared(*key)).cloned().collect();
         let queued = enqueue(Command::Exchange { register: instances.clone(), remove })?;
         self.registrations += 1;
@@ -312,7 +312,7 @@ impl Keeper {
             !is_repeated && self.registry.fact(key).and_then(|known| known.state()).is_some_and(|at| at != State::Ended)
         });
         let (shared, free): (Vec<_>, Vec<_>) = replaced.into_iter().partition(|key| self.holds(key));
-        if self.registry.unlisted().is_kept() {
+        if self.registry.is_member() {
             self.note_leave(&shared, now_ms);
         }
         free

@@ -85,9 +85,8 @@ fn register_numbered(
     // write the instance to disk again.
     //
     // A node with peers always writes an ephemeral instance, to store the time of the registration. Another node may
-    // have removed the instance a moment ago, and the later of the two changes wins. `unlisted().is_kept()` is only
-    // true on a node with peers.
-    let has_peers = key.ephemeral && visible.registry.unlisted().is_kept();
+    // have removed the instance a moment ago, and the later of the two changes wins.
+    let has_peers = key.ephemeral && visible.registry.is_member();
     // The first registration of a copied instance is stored too, so that later ones count as changes by the client.
     let is_same = |known: &Instance| {
         // The health of an ephemeral instance isn't logged, so a registration that only heals needs no row.
@@ -168,7 +167,7 @@ pub(super) fn deregister(registry: &Registry, key: &InstanceKey) -> Result<Resol
     }
     // This node doesn't know the instance, but another node may. So store a tombstone, a row that says that the
     // instance was removed. The other node will receive this row.
-    if key.ephemeral && registry.unlisted().is_kept() && is_cluster_name(&key.cluster) {
+    if key.ephemeral && registry.is_member() && is_cluster_name(&key.cluster) {
         steps.push(Step::remove(key.clone(), Lookup::default()));
     }
     Resolved::steps(steps)

@@ -22,7 +22,7 @@ pub(in crate::commit) enum Assumed {
 
 /// Returns the folder in which a node notes the health of instances. Only a single node with a store has one.
 fn notes_dir(registry: &Registry, options: &store::Options) -> Option<DataDir> {
-    (options.durability != Durability::Off && !registry.unlisted().is_kept()).then(|| DataDir::at(&options.dir))
+    (options.durability != Durability::Off && !registry.is_member()).then(|| DataDir::at(&options.dir))
 }
 
 /// Gives the restored ephemeral instances their health. The node couldn't receive heartbeats while it was down, so their

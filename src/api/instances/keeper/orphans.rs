@@ -163,7 +163,7 @@ impl Keeper {
     /// Deletes old records of removed instances. In a cluster, the module `cluster` does that.
     pub(super) fn forget_old(&mut self, now_ms: u64) {
         let unlisted = self.registry.unlisted();
-        let old = if unlisted.is_kept() { Vec::new() } else { unlisted.overdue(now_ms, MAX_FORGOTTEN) };
+        let old = if self.registry.is_member() { Vec::new() } else { unlisted.overdue(now_ms, MAX_FORGOTTEN) };
         if !old.is_empty() {
             self.tasks.push(Task::Run(Command::Forget(old).into()));
         }
