@@ -22,7 +22,6 @@ mod trace;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -34,6 +33,7 @@ use subtle::ConstantTimeEq;
 use crate::error::{Error, Result};
 use crate::model::account::outsider::credential;
 use crate::net::work_queue::WorkQueue;
+use crate::os::clock::wall_now;
 use crate::registry::Settings;
 use filler::Fillers;
 use keyring::{Keyring, Loan};
@@ -334,5 +334,5 @@ pub(crate) fn digest(password_hash: &str) -> String {
 
 /// Returns the current time in seconds since 1970. Tokens store their expiry time in the same unit.
 pub(crate) fn now_s() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_secs()).unwrap_or_default()
+    wall_now().as_secs()
 }

@@ -53,12 +53,13 @@ use members::Members;
 use message::{Answer, Failure, Request};
 use peer::Peers;
 
-use crate::commit::{Commit, wall_now_ms};
+use crate::commit::Commit;
 use crate::error::{Error, Result};
 use crate::model::clock::{AwakeClock, Now};
 use crate::model::command::{Command, Facts, Outcome};
 use crate::model::member::Member;
 use crate::model::{InstanceKey, ServiceKey};
+use crate::os::clock::wall_now_ms;
 use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 pub(crate) use holders::{Holders, Inquiry};

@@ -73,13 +73,15 @@ mod upkeep;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
+#[doc(hidden)]
+pub use crate::os::clock::wall_now_ms;
 use crate::registry::{Change, Registry, RowCursor};
 /// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
@@ -585,9 +587,4 @@ impl Committer {
         let reason = self.status.failure().unwrap_or_else(|| "unknown reason".into());
         Error::Storage(format!("the store takes no writes: {reason}"))
     }
-}
-
-/// Returns the time of the system clock as Unix time in ms.
-pub fn wall_now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_millis() as u64).unwrap_or_default()
 }

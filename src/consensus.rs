@@ -65,9 +65,9 @@ use tokio::sync::{Notify, RwLock, Semaphore, mpsc};
 use tokio::time::Instant;
 
 use crate::cluster::members::Members;
-use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::command::Command;
+use crate::os::clock::wall_now_ms;
 use crate::os::task::{erased, spawn_blocking};
 use crate::registry::Registry;
 use crate::store::budget::DiskBudget;

@@ -5,6 +5,7 @@
 //!
 //! | module | covers |
 //! |---|---|
+//! | [`clock`] | the system clock |
 //! | [`files`] | reading at an offset, the identity of a file, space, and mounts |
 //! | [`sync`] | syncs of files and folders, also where a network share lacks the usual call |
 //! | [`names`] | renaming and removing, which Windows refuses for open files, and the names that a file can have |
@@ -27,6 +28,7 @@
 //! | rename a folder with an open file in it | [`names::rename`] waits until it is closed | debug builds refuse it too |
 //! | shorten a file through a handle that appends | [`files::truncate`] opens its own | `tests/tidy.rs` |
 
+pub(crate) mod clock;
 pub(crate) mod files;
 pub(crate) mod liveness;
 pub(crate) mod locks;

@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::os::clock::wall_now_ms;
 use crate::outbound;
 use crate::settings::{AddedSettings, Config, NotifySettings, Receiver};
 pub(crate) use message::{Notification, Telling};
@@ -44,16 +45,12 @@ pub fn send_test(config: &Config) -> Result<String> {
     if settings.url.is_empty() {
         return Err(Error::Input("there is no receiver; name one in the property nacre.notify.url".into()));
     }
-    let entry = Entry::new(now_ms(), Subject::named(Kind::Node, "test"), Action::Began);
+    let entry = Entry::new(wall_now_ms(), Subject::named(Kind::Node, "test"), Action::Began);
     let entry = Entry { detail: "this is a test, and nothing is wrong".into(), ..entry };
     let node = format!("{}:{}", config.ip.as_deref().unwrap_or("localhost"), config.port);
     let failed = |Failure { reason, .. }| Error::Unavailable(format!("the test message was not delivered: {reason}"));
     send(&settings, &Notification { node, entries: vec![entry], ..Notification::default() }).map_err(failed)?;
     Ok(format!("The receiver has taken a test message in the form {}.", settings.receiver().name()))
-}
-
-fn now_ms() -> u64 {
-    u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()
 }
 
 /// Sends one message, and blocks until it is answered.
@@ -63,7 +60,7 @@ pub(crate) fn send(settings: &NotifySettings, notification: &Notification) -> Re
         let cause = std::iter::successors(error.source(), |error| (*error).source()).last().unwrap_or(error);
         Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
     };
-    let message = message::of(settings, notification, now_ms());
+    let message = message::of(settings, notification, wall_now_ms());
     let clients =
         outbound::http::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
     let mut attempts = clients.iter().map(|client| {

@@ -139,8 +139,14 @@ impl App {
 
     /// Returns the date for answers and pages, in milliseconds since 1970. It follows the system clock, unless most
     /// members disagree with that. The time of a list comes from [`push::list::now_ms`](crate::push::list::now_ms).
-    pub fn wall_now_ms(&self) -> u64 {
+    pub(crate) fn date_ms(&self) -> u64 {
         crate::commit::date_ms()
+    }
+
+    /// The released name of `date_ms`.
+    #[doc(hidden)]
+    pub fn wall_now_ms(&self) -> u64 {
+        self.date_ms()
     }
 
     /// Returns the date of a change that has only a stamp, both in ms.

@@ -14,9 +14,10 @@ use std::time::Duration;
 
 use super::{App, room};
 use crate::cluster::links::{Link, Pulse};
-use crate::commit::{compare_clocks, date_ms, wall_now_ms};
+use crate::commit::{compare_clocks, date_ms};
 use crate::consensus::Consensus;
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use judge::{Judge, Signs};
 pub(crate) use judge::{Trouble, Unfit};

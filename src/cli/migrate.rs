@@ -27,13 +27,13 @@ mod settings;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::ExitCode;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::cli::client::Login;
 use crate::cli::exit::{self, MISCONFIGURED, Verdict, fail, print};
 use crate::cli::migrate::flags::MigrateFlags;
 use crate::cli::reader::{Generation, Reader};
 use crate::error::Result;
+use crate::os::clock::wall_now_us;
 use crate::settings::{Config, Flags, environment};
 use crate::store::tools::{self, Job, Owner};
 use crate::telemetry::progress::Bar;
@@ -116,7 +116,7 @@ fn open<'a>(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) 
 
 /// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
 fn read(source: &Reader<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
-    let began_us = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64);
+    let began_us = wall_now_us();
     let mut harvest = Harvest::default();
     settings::copy_accounts(source, &mut harvest)?;
     let created = settings::copy_namespaces(source, &mut harvest)?;

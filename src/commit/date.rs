@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use parking_lot::RwLock;
 
-use super::time::wall_now_us;
+use crate::os::clock::wall_now_us;
 
 /// Two clocks agree if they differ by no more than this many µs.
 const TOLERANCE_US: u64 = 60_000_000;

@@ -4,10 +4,11 @@ mod forget;
 mod health;
 
 use super::time::ClusterTime;
-use super::{Options, date_us, wall_now_ms};
+use super::{Options, date_us};
 use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
+use crate::os::clock::wall_now_ms;
 use crate::registry::Registry;
 use crate::store::{Progress, RestoreReport, Store, StoreError};
 pub(super) use health::{Assumed, Presumptions, Unhealthy, begin};

@@ -1,10 +1,11 @@
 //! Runs the clock that all nodes of a cluster share. The times of this clock show which of two changes was later.
 //! [`ClusterClock`] calculates them, and this module passes it the time of the system's monotonic clock.
 
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use crate::model::clock::ClusterClock;
 use crate::model::fact::Stamp;
+use crate::os::clock::wall_now_us;
 
 /// The clock is never further behind the date than this many µs.
 const MAX_LAG_US: u64 = 1_000_000;
@@ -77,10 +78,6 @@ impl ClusterTime {
         // The system clock is read last, so that the time between the readings never counts as a lead.
         self.now_us().saturating_sub(wall_now_us()) / 1_000
     }
-}
-
-pub(super) fn wall_now_us() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map(|since| since.as_micros() as u64).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use super::Committer;
 use super::restore::Unhealthy;
-use super::{Committer, wall_now_ms};
 use crate::model::Row;
+use crate::os::clock::wall_now_ms;
 use crate::registry::RowCursor;
 use crate::store::StoreError;
 use crate::store::budget::{Bound, Live, strain};

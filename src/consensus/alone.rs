@@ -11,10 +11,11 @@ use std::path::Path;
 
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Vote};
 
+use super::FOLDER;
 use super::log::{ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
-use super::{FOLDER, wall_now_ms};
 use crate::error::{Error, Result};
+use crate::os::clock::wall_now_ms;
 use crate::store::raft_log::{RaftLog, RaftLogUpdate};
 use crate::store::{Durability, upgrade};
 

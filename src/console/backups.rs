@@ -38,7 +38,7 @@ fn of(view: &View) -> &'static Words {
 }
 
 fn age(view: &View, text: &str, date_ms: u64) -> String {
-    fill(text, &[&duration(view.words, view.app.wall_now_ms().saturating_sub(date_ms))])
+    fill(text, &[&duration(view.words, view.app.date_ms().saturating_sub(date_ms))])
 }
 
 /// Draws a link to the section that says how the backups are doing, if the node makes any.

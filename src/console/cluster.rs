@@ -152,7 +152,7 @@ fn member_line(view: &View, group: Option<&GroupState>, member: &Member, (servic
     let version = if is_own { Some(NACOS_VERSION) } else { member.extend.version.as_deref() };
     // Members send reports about themselves to their peers. So this node has no report about itself.
     let reported_ms = member.extend.refreshed_ms.filter(|_| !is_own);
-    let report = reported_ms.map(|ms| fill(words.ago, &[&duration(words, app.wall_now_ms().saturating_sub(ms))]));
+    let report = reported_ms.map(|ms| fill(words.ago, &[&duration(words, app.date_ms().saturating_sub(ms))]));
     let role = match group {
         Some(group) if group.leader.as_ref() == Some(&address) => words.is_leader,
         Some(group) if group.voters.contains(&address) => words.is_follower,

@@ -63,7 +63,7 @@ pub(super) fn draw(view: &View) -> Content {
 /// Says for how long the node has been running and what it restored when it started.
 fn uptime(view: &View) -> Markup {
     let words = view.words;
-    let running_ms = view.app.wall_now_ms().saturating_sub(view.console().restart.started_ms);
+    let running_ms = view.app.date_ms().saturating_sub(view.console().restart.started_ms);
     html! {
         (fill(words.running_for, &[&duration(words, running_ms)])) " " (restart::sentence(view)) " "
         a href=(view.href("restart", &[])) { (words.details) } (backups::link(view))

@@ -180,7 +180,7 @@ pub(super) fn time_since(view: &View, changed_ms: u64) -> String {
     if changed_ms == 0 {
         return view.words.unknown.to_owned();
     }
-    duration(view.words, view.app.wall_now_ms().saturating_sub(view.app.date_of(changed_ms)))
+    duration(view.words, view.app.date_ms().saturating_sub(view.app.date_of(changed_ms)))
 }
 
 /// Returns the CSS class for the row of a service. It colours the left edge if the service has unhealthy instances.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, SetOnce, mpsc};
@@ -17,6 +17,7 @@ use crate::api::misses::Asker;
 use crate::model::Metadata;
 use crate::model::address::ip_of;
 use crate::net::conn::Conn;
+use crate::os::clock::wall_now_ms;
 use crate::push::streams::Outbox;
 
 /// A client may send a request at the same moment as its introduction. If the request arrives first, it waits for the
@@ -79,7 +80,7 @@ impl Client {
             outbox: Arc::new(Outbox::new(number)),
             batch_turn: AsyncMutex::default(),
             list_turn: Arc::default(),
-            since_ms: UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64),
+            since_ms: wall_now_ms(),
             reported: OnceLock::new(),
             labels: OnceLock::new(),
             listening: Mutex::new(Listening::Not(None)),

@@ -3,8 +3,8 @@
 //! - *Awake time* only advances while this process runs. It measures how long a client has been silent.
 //! - *Cluster time* is shared by all nodes. It decides which of two changes is later, even if they were made on
 //!   different nodes. When a node hears of a later time from another node, it adopts that time.
-//! - *Wall time* is the ordinary clock of the system. It is shown to people. After a restart, it also tells how long
-//!   the node was down. Nothing else depends on it.
+//! - *Wall time* is the system clock (`os::clock`). After a restart, it tells how long the node was down. People read the
+//!   *date*, which is the wall time unless most members disagree with it (`commit::date`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 
 use super::cluster::SharedState;
-use super::restore::{durability, wall_now_ms};
+use super::restore::durability;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::cluster::message::Failure;
@@ -21,6 +21,7 @@ use crate::consensus::{Consensus, FOLDER, GroupState, Options, Transport};
 use crate::error::Error;
 use crate::model::command::Command;
 use crate::model::member::Member;
+use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;

@@ -8,7 +8,7 @@
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use super::accounts;
 use crate::api::App;
@@ -17,6 +17,7 @@ use crate::auth::{filler, password};
 use crate::error::{Error, Result};
 use crate::model::account::{ADMIN_USER, AccountChange, PasswordHash};
 use crate::model::command::Command;
+use crate::os::clock::wall_now;
 use crate::os::rights::{Account, runs_as_root};
 use crate::settings::Parsed;
 use crate::settings::{Config, Durability};
@@ -50,8 +51,7 @@ pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<Strin
     filler::check_new_password(user, password)?;
     let password = if password.is_empty() { accounts::random_password()? } else { password.to_owned() };
     let PasswordHash(hash) = password::hash(&password)?;
-    let now_ns = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
-    let name = NEW_PASSWORD.with(format!("-{now_ns:020}-{}", std::process::id()));
+    let name = NEW_PASSWORD.with(format!("-{:020}-{}", wall_now().as_nanos(), std::process::id()));
     let path = data_dir.join(&name);
     let written = fs::metadata(data_dir).and_then(|folder| {
         DataDir::at(data_dir).replace(&name, |file| {

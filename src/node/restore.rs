@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::commit::feed::Feed;
-pub(super) use crate::commit::wall_now_ms;
 use crate::commit::{Ephemeral, Started};
 use crate::error::{Error, Result};
 use crate::journal::{self, Journal};

@@ -23,6 +23,7 @@ use crate::model::release;
 use crate::net::conn::Conn;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
+use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
@@ -150,7 +151,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     tokio::spawn(erased(alarms::misses::run(app.clone())));
     tokio::spawn(erased(alarms::notifications::run(app.clone())));
     app.commit.end_downtime();
-    app.console.restart.serve(restore::wall_now_ms());
+    app.console.restart.serve(wall_now_ms());
     if let Some(cluster) = &app.cluster {
         cluster.serve();
     }

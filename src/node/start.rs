@@ -27,6 +27,7 @@ use crate::health::counters::HealthCounters;
 use crate::health::{self, AskPeers, Health, Inbox};
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
 use crate::net::server::Server;
+use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
@@ -72,7 +73,7 @@ impl Parts {
         progress: Box<dyn Fn(Progress)>,
     ) -> Result<Opened> {
         let process = ProcessMeter::start();
-        let started_ms = restore::wall_now_ms();
+        let started_ms = wall_now_ms();
         let sockets = Sockets::bind(&config)?;
         let port = listener::port(&sockets.http).unwrap_or(config.port);
         let members = self.runtime.block_on(cluster::find_members(&mut config, port))?;

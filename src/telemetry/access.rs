@@ -18,13 +18,14 @@ use std::cell::RefCell;
 use std::io::Write as _;
 use std::net::IpAddr;
 use std::sync::OnceLock;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use tracing_appender::non_blocking::NonBlocking;
 
 use super::writer::ACCESS;
+use crate::os::clock::wall_now;
 
 /// Names of query parameters with a token, which never contains a `&`.
 const TOKENS: &[&str] = &["accessToken", "access_token", "token", "code"];
@@ -96,7 +97,7 @@ pub fn log(request: &Request<'_>, begun: Instant) {
         static BUFFER: RefCell<(Vec<u8>, LineStart)> = RefCell::default();
     }
     let Some(queue) = QUEUE.get() else { return };
-    let second = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() as i64);
+    let second = wall_now().as_secs() as i64;
     BUFFER.with_borrow_mut(|(line, start)| {
         line.clear();
         line.push(ACCESS);

@@ -3,10 +3,11 @@
 //! The library procfs refuses a whole file if one line is missing. Here only that figure is lost.
 
 use std::str::FromStr;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 
+use crate::os::clock::wall_now;
 use crate::os::process::{memory_limit_text, proc_entries, proc_text};
 
 /// Minimum time between two measurements of processor use, in clock ticks. Each processor has 100 ticks per second.
@@ -52,8 +53,7 @@ impl ProcessMeter {
     pub fn start() -> Self {
         let cpu = CpuMeter::new();
         cpu.shares();
-        let started_s = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0.0, |time| time.as_secs_f64());
-        Self { started: Instant::now(), started_s, cpu }
+        Self { started: Instant::now(), started_s: wall_now().as_secs_f64(), cpu }
     }
 
     /// Returns the resources that this process uses now. This reads several files, so it must not run on a thread that

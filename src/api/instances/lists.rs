@@ -39,7 +39,7 @@ pub(crate) fn named(app: &App, service: &Service, place: Place<'_>, search: Sear
 /// heartbeat since this process was started, returns the time of the start instead. If the process was paused after the
 /// last heartbeat, returns the end of the pause.
 pub(crate) fn last_beat_ms(app: &App, service: &Service, slot: &Slot) -> u64 {
-    app.wall_now_ms().saturating_sub(app.clock.now_ms().saturating_sub(app.registry.silent_from_ms(service, slot)))
+    app.date_ms().saturating_sub(app.clock.now_ms().saturating_sub(app.registry.silent_from_ms(service, slot)))
 }
 
 /// Finds the service whose list a client wants. One that has no instances may be a miss.

@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::journal::{Database, Filter, MAX_PAGE, Page, Past, Visible};
 use crate::model::ServiceKey;
 use crate::model::journal::{Entry, Kind};
+use crate::os::clock::wall_now_ms;
 use crate::settings::Config;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -96,7 +97,7 @@ impl Source {
     }
 
     pub(super) fn past(&self, key: &ServiceKey, at_ms: u64) -> Result<Past> {
-        let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
+        let now_ms = wall_now_ms();
         if matches!(self, Self::Folder(_)) {
             std::thread::sleep(Duration::from_millis((at_ms + WRITE_DELAY_MS).saturating_sub(now_ms)));
         }

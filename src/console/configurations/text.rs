@@ -84,7 +84,7 @@ pub(in crate::console) fn answer(call: &Call<'_>) -> Result<Step> {
 
 fn describe(view: &View, content: &Content, by: &Signature) -> Result<Value> {
     let details = content.details.iter().filter(|(name, _)| detail::PUBLISHED.contains(name));
-    let age = duration(view.words, view.app.wall_now_ms().saturating_sub(by.time_ms()));
+    let age = duration(view.words, view.app.date_ms().saturating_sub(by.time_ms()));
     Ok(json!({
         "content": texts::string(&view.app, &content.text)?,
         "md5": content.text.md5.hex(),

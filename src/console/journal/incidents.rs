@@ -29,7 +29,7 @@ pub(in crate::console) fn mark(view: &View, form: Form) -> Markup {
 
 pub(in crate::console) fn row(view: &View, incident: &Incident) -> Markup {
     let (own, Incident { service: key, form, since_ms, ended, subscribers, suspects }) = (words::of(view), incident);
-    let age = duration(view.words, view.app.wall_now_ms().saturating_sub(*since_ms));
+    let age = duration(view.words, view.app.date_ms().saturating_sub(*since_ms));
     let (state, which) = match *form {
         Form::Down { .. } if ended.is_none() => (own.wanted_since.to_owned(), ""),
         Form::Down { .. } => (own.unusable_since.to_owned(), own.last_instance),

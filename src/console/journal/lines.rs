@@ -166,7 +166,7 @@ pub(super) fn list(view: &View, entries: &[Entry], max_lines: usize) -> Markup {
         ul.events {
             @for group in entries.chunk_by(is_same).take(max_lines) {
                 @if let (Some(newest), Some(oldest)) = (group.first(), group.last()) {
-                    @let is_recent = view.app.wall_now_ms().saturating_sub(newest.time_ms) < DAY_MS;
+                    @let is_recent = view.app.date_ms().saturating_sub(newest.time_ms) < DAY_MS;
                     // Newer entries can join the line, so it has the id of the oldest.
                     li id={ "e" (oldest.id) } {
                         (time(newest.time_ms, if is_recent { "%H:%M:%S" } else { "%m-%d" }))

@@ -181,7 +181,7 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
     match slot.last_beat_ms() {
         // Only its own member hears a connected client, so the other members show the time since that member's pulse.
         1.. if slot.with(|known| known.connected_client().is_some()) => {
-            duration(words, app.wall_now_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot)))
+            duration(words, app.date_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot)))
         }
         last_ms if is_owner && last_ms > 0 => duration(words, app.clock.now_ms().saturating_sub(last_ms)),
         _ => words.unknown.to_owned(),

@@ -94,7 +94,7 @@ pub fn report(call: &Call<'_>) -> Result<Step> {
     let may_report = app.members.own().address() == address
         || app.auth.speaks_for(app, &address, call.peer)
         || sender(call).as_ref() == Some(&address);
-    let known = may_report && app.members.note_report(&address, member.extend, app.wall_now_ms());
+    let known = may_report && app.members.note_report(&address, member.extend, app.date_ms());
     Step::json(wrapped::success_text(if known { "true" } else { "false" }))
 }
 

@@ -44,7 +44,7 @@ fn destination(call: &Call<'_>) -> Result<Option<Destination>> {
 pub(in crate::http) fn current(call: &Call<'_>) -> Result<Step> {
     let (api, app, admitted) = (api_of(call), call.app.clone(), call.admitted()?.into_owned());
     Ok(Step::Blocking(Box::new(move || {
-        let (all, now_ms) = (balance::list(&app, &admitted), app.wall_now_ms());
+        let (all, now_ms) = (balance::list(&app, &admitted), app.date_ms());
         let by_id = all.iter().map(|open| (open.id().to_string(), connection(open, now_ms)));
         Ok(Step::Answer(shown(api, &Value::Object(by_id.collect()))))
     })))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::NodeMetrics;
-use crate::node::restore::wall_now_ms;
+use crate::os::clock::wall_now_ms;
 use crate::telemetry::history::{EVERY, Point, Sample};
 
 /// Records the values of the most important counters every 2 seconds. The console draws charts from them.

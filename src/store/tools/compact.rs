@@ -3,10 +3,11 @@
 use std::fmt;
 use std::path::Path;
 
-use super::reading::{Rows, check_sound, wall_now_ms};
+use super::reading::{Rows, check_sound};
 use super::{Bytes, Job, reading, rescue};
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
+use crate::os::clock::wall_now_ms;
 use crate::store::budget::on_disk;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::RAFT_LOG;

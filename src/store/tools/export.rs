@@ -12,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::plural::counted;
 use crate::model::{Row, format};
+use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
 use crate::store::{replace_file, token_key};
@@ -44,7 +45,7 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     }
     if !reading.found.damage.is_empty() && reading.found.level >= format::CONFIGURATIONS {
         // A node that starts from this export must not tell clients that the lost configurations don't exist.
-        reading.rows.apply(Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(reading::wall_now_ms() * 1_000))));
+        reading.rows.apply(Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(wall_now_ms() * 1_000))));
     }
     // A user who may read the rows but not the key still gets a backup.
     let key = key_of(&job.dir);
@@ -98,7 +99,7 @@ impl Export {
         // If the disk is failing, a backup without the key is much better than none.
         let key = key_dir.map_or(Ok(None), key_of).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
         let behind = is_member.then(|| behind::of_member(rows.iter())).flatten();
-        Self::new(rows, Some(reading::wall_now_ms()), key.unwrap_or_default(), behind)
+        Self::new(rows, Some(wall_now_ms()), key.unwrap_or_default(), behind)
     }
 }
 

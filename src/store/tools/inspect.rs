@@ -9,11 +9,11 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::kind::Counts;
-use super::reading::wall_now_ms;
 use super::{Bytes, Job, reading};
 use crate::error::Result;
 use crate::model::plural::counted;
 use crate::model::{RowKey, ServiceKey};
+use crate::os::clock::wall_now_ms;
 use crate::store::codec;
 use crate::store::datadir::DataDir;
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::Job;
 use super::kind::{Counts, count};
@@ -21,11 +20,6 @@ use crate::store::{codec, format1, name_risk, upgrade};
 pub(super) const TRIES: u32 = 5;
 /// Commands such as `nacre store export` report their progress each time they have handled this many rows.
 pub(super) const PROGRESS_EVERY: usize = 1_000;
-
-/// Returns the current Unix time in milliseconds.
-pub(super) fn wall_now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_millis() as u64).unwrap_or_default()
-}
 
 /// The valid rows of a store by key. A later row replaces an earlier one with the same key.
 #[derive(Debug, Default)]

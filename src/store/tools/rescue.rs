@@ -25,6 +25,7 @@ use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
 use super::{Bytes, Job, Owner};
 use crate::error::{Error, Result};
+use crate::os::clock::wall_now_ms;
 use crate::os::files::open_to_sync;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
@@ -149,7 +150,7 @@ fn write_copy(job: &Job<'_>, copy: &Path) -> io::Result<()> {
     let write_store = || {
         let content = reading::read(job)?;
         check_sound(&content.found.damage)?;
-        let (store, _) = Store::open(Options::new(copy), reading::wall_now_ms(), &mut drop, &|_| {})?;
+        let (store, _) = Store::open(Options::new(copy), wall_now_ms(), &mut drop, &|_| {})?;
         rewrite(job, store, content.rows, copy, content.found.checkpoint.unwrap_or_default())
     };
     write_store().map_err(io::Error::other)?;

@@ -71,7 +71,7 @@ pub fn server_status(call: &Call<'_>) -> Result<Step> {
         extend.others.retain(|(name, _)| name != "site" && name != "weight");
         extend.others.push(("site".to_owned(), quoted(site)));
         extend.others.push(("weight".to_owned(), quoted(weight)));
-        members.note_report(address, extend, call.app.wall_now_ms());
+        members.note_report(address, extend, call.app.date_ms());
     }
     Ok(Step::Answer(Reply::ok()))
 }
