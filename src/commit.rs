@@ -396,7 +396,7 @@ pub(crate) fn start_feeding(
     (listeners, feed): (Vec<Listener>, Option<Arc<Feed>>),
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    let restore::Restored { store, report: restored, failure, time, presumptions } =
+    let restore::Restored { store, report: restored, failure, time, notes } =
         restore::restore(&registry, &options, ephemeral, clock.now_ms(), progress)?;
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
@@ -406,7 +406,7 @@ pub(crate) fn start_feeding(
     let mut committer = Committer {
         registry,
         store,
-        presumptions,
+        notes,
         clock,
         options,
         listeners,
@@ -444,7 +444,7 @@ impl Drop for Alarm {
 struct Committer {
     registry: Arc<Registry>,
     store: Store,
-    presumptions: restore::Presumptions,
+    notes: restore::HealthNotes,
     clock: AwakeClock,
     options: Options,
     listeners: Vec<Listener>,
@@ -566,7 +566,7 @@ impl Committer {
             (Err(error), OnFailure::Memory) if self.store.is_displaced() => Stored::Refused(error),
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
-        self.presumptions.precede(batch.accepted_steps(&stored), &mut self.store);
+        self.notes.precede(batch.accepted_steps(&stored), &mut self.store);
         let now_ms = self.clock.now_ms();
         let recorder = self.feed.as_deref().map(Feed::recorder);
         let Effects { changes, answers, unstored } =

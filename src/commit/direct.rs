@@ -64,7 +64,7 @@ fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Reco
 /// Fills an empty registry with stored rows, as at the start of a node. `now_ms` is the current time of the
 /// `AwakeClock`, the clock for heartbeats. Returns the latest time of any request that changed these rows.
 pub fn restore(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
-    let last_us = rows.into_iter().map(|row| restore::apply(registry, row, now_ms)).max();
-    restore::begin(registry, now_ms, |_, _| restore::Assumed::Healthy);
-    last_us.unwrap_or_default()
+    let last_us = restore::apply_rows(registry, rows, now_ms);
+    restore::assume_health(registry, now_ms, |_, _| restore::Assumed::Healthy);
+    last_us
 }

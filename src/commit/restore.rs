@@ -1,17 +1,33 @@
-//! Fills the registry with the data on disk when the node starts. The node serves clients only after that.
+//! Fills the registry from the disk when the node starts. The node serves clients only after that, so its first list is
+//! complete. [`restore`] takes five steps:
+//!
+//! 1. **Replay the log.** Its rows are applied to the empty registry in the order in which they were written.
+//! 2. **Set the clock.** Every new stamp must be later than the stored ones, even if the system clock was set back.
+//! 3. **Decide the health** of the ephemeral instances, which the log doesn't have (see [`health`]).
+//! 4. **Record damage**, so that later starts still know that something may be missing.
+//! 5. **Open a new generation** of the log. If that fails, the node serves what it has read, and tries again later.
+//!
+//! # Why doesn't Nacos do this?
+//! Nacos treats an ephemeral instance as a copy of what its client knows. A server that restarts loads the lists from a
+//! peer, and if no peer has them, the clients register again. That needs no disk and brings no dead instance back. But
+//! after a restart of the only server, or of all servers, the lists are incomplete until the last client has returned.
+//!
+//! nacre closes that gap, and pays twice: each change costs a write, and a stored instance may have died during the
+//! downtime. So a restored instance is only a presumption until its client is heard. It expires after its usual timeout,
+//! and step 3 keeps it from callers at once if it is probably dead.
 
 mod forget;
 mod health;
 
 use super::time::ClusterTime;
 use super::{Options, date_us};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::model::configuration::{Record, RecordKey};
 use crate::model::{Row, format};
 use crate::os::clock::wall_now_ms;
 use crate::registry::Registry;
 use crate::store::{Progress, RestoreReport, Store, StoreError};
-pub(super) use health::{Assumed, Presumptions, Unhealthy, begin};
+pub(super) use health::{Assumed, HealthNotes, assume_health};
 
 /// What a start does with the stored ephemeral instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,15 +40,13 @@ pub(crate) enum Ephemeral {
 pub(super) struct Restored {
     pub(super) store: Store,
     pub(super) report: RestoreReport,
-    /// The reason why writing to the store fails, or `None` if writing works. The node starts in any case, with the
-    /// data that it has read.
+    /// Why no generation could be opened.
     pub(super) failure: Option<StoreError>,
     pub(super) time: ClusterTime,
-    pub(super) presumptions: Presumptions,
+    pub(super) notes: HealthNotes,
 }
 
-/// Opens the store on disk and fills the empty `registry` with its rows. `now_ms` is the current time of the
-/// `AwakeClock`, the clock for heartbeats.
+/// Opens the store and fills the empty `registry` with its rows. `now_ms` is the time of the `AwakeClock`.
 pub(super) fn restore(
     registry: &Registry,
     options: &Options,
@@ -40,77 +54,93 @@ pub(super) fn restore(
     now_ms: u64,
     progress: &dyn Fn(Progress),
 ) -> Result<Restored> {
-    let mut last_us = 0;
-    let mut apply = |rows: Vec<Row>| {
-        rows.into_iter().for_each(|row| last_us = last_us.max(apply(registry, row, now_ms)));
-    };
-    let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
-    store.rest_within(options.max_downtime_ms);
-    store.prolong_downtime(true);
-    report.downtime_ms = report.downtime_ms.map(|ms| store.last_ending().downtime_ms(ms, options.max_downtime_ms));
-    let time = ClusterTime::ahead_by(options.node, lead_ms(registry, &report));
-    time.see(last_us);
-    // Lists have carried the times of the last run, and the system clock may have been set back since.
-    time.see(report.last_alive_ms.unwrap_or_default().saturating_add(report.ahead_ms).saturating_mul(1_000));
-    registry.remove_idle();
-    registry.raise_ref_floor(report.last_alive_ms.unwrap_or_default());
-    let was_long = report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > options.max_downtime_ms);
-    let noted = Unhealthy::take(registry, &options.store, report.last_alive_ms);
-    let mut presumptions = Presumptions::read(registry, &options.store, &mut store);
-    let dead = begin(registry, now_ms, |service, slot| {
-        let assumed = if was_long || presumptions.has(service, slot) { Assumed::Dead } else { noted.of(service, slot) };
-        presumptions.is_behind |= assumed == Assumed::Dead;
-        assumed
-    });
-    report.unhealthy_until_beat = if was_long { dead } else { 0 };
-    // Save before the store records that the node is alive. After that, a further start would see a short downtime.
-    presumptions.save(registry, &mut store);
-    report.rows = registry.row_count() as u64;
-    report.subscriptions = registry.subscriptions().count() as u64;
-    // Up to here, `skipped_rows` is the number of rows that should be in the store. Subtract the rows that were read,
-    // so that the number of missing rows remains.
-    report.skipped_rows = report.skipped_rows.saturating_sub(report.rows);
-    if report.damage.is_some() && store.level() >= format::CONFIGURATIONS {
-        // The next start finds a sound store, so the doubt has to be one of its rows.
-        let since_us = date_us().max(registry.configurations().latest_us().saturating_add(1));
-        let doubt = Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(since_us)));
-        store.append_later([&doubt])?;
-        registry.apply(doubt, now_ms, false);
-    }
-    let failure = match store.try_start_generation(&mut registry.rows()) {
-        Ok(moved_aside) => {
-            report.moved_aside = moved_aside;
-            None
-        }
-        Err(error) => Some(error),
-    };
+    let mut start = Start::replay_log(registry, options, now_ms, progress)?;
+    let time = start.set_clock();
+    let notes = start.decide_health();
+    start.record_damage()?;
+    let failure = start.open_generation().err();
     if ephemeral == Ephemeral::Forget {
-        forget::run(registry, &mut store, &mut report, now_ms).map_err(|error| {
-            Error::Setup(format!("--forget-instances: {}", failure.clone().unwrap_or(error.into())))
-        })?;
+        start.forget_instances(failure.clone())?;
     }
-    Ok(Restored { store, report, failure, time, presumptions })
+    Ok(Restored { store: start.store, report: start.report, failure, time, notes })
 }
 
-/// Returns how far the stamps begin ahead of the system clock. A member's peers have counted on meanwhile. A single node
-/// only has to pass its own last stamp, so a downtime uses its lead up.
-fn lead_ms(registry: &Registry, report: &RestoreReport) -> u64 {
-    /// A node that was killed may have run for this many ms after its last sign of life.
-    const UNNOTED_MS: u64 = crate::store::MAX_REST_MS + 60_000;
-    let downtime_ms = report.downtime_ms.filter(|_| !registry.is_member()).unwrap_or_default();
-    report.ahead_ms.saturating_sub(downtime_ms.saturating_sub(UNNOTED_MS))
+/// A start whose log has been replayed.
+struct Start<'s> {
+    registry: &'s Registry,
+    options: &'s Options,
+    now_ms: u64,
+    store: Store,
+    report: RestoreReport,
+    /// The time of the latest stamp in the log.
+    last_us: u64,
 }
 
-/// Applies a row from the disk to the registry. For an ephemeral instance, returns the time of its latest change in µs,
-/// on the clock that all nodes of the cluster share. For other rows, returns 0.
-pub(super) fn apply(registry: &Registry, row: Row, now_ms: u64) -> u64 {
-    let (mut beat_ms, mut time_us) = (0, 0);
-    if let Row::Instance(_, Some(instance)) = &row {
-        time_us = instance.version.stamp.time_us;
-        // For a removed or expired instance, `beat_ms` is the time of its removal. The node forgets the instance some
-        // time after that. The real time of the removal isn't stored, so use the current time.
-        beat_ms = if instance.is_listed() { 0 } else { now_ms };
+impl<'s> Start<'s> {
+    fn replay_log(
+        registry: &'s Registry,
+        options: &'s Options,
+        now_ms: u64,
+        progress: &dyn Fn(Progress),
+    ) -> Result<Self> {
+        let mut last_us = 0;
+        let mut apply = |rows: Vec<Row>| last_us = last_us.max(apply_rows(registry, rows, now_ms));
+        let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
+        store.rest_within(options.max_downtime_ms);
+        store.prolong_downtime(true);
+        registry.remove_idle();
+        report.downtime_ms = report.downtime_ms.map(|ms| store.last_ending().downtime_ms(ms, options.max_downtime_ms));
+        report.rows = registry.row_count() as u64;
+        report.subscriptions = registry.subscriptions().count() as u64;
+        // A damaged store only knows how many rows it should have.
+        report.skipped_rows = report.skipped_rows.saturating_sub(report.rows);
+        Ok(Self { registry, options, now_ms, store, report, last_us })
     }
-    registry.apply(row, beat_ms, false);
-    time_us
+
+    /// Begins with the lead that the stamps had over the system clock. A member keeps it, because its peers have counted
+    /// on. A single node only has to pass its own last stamp, so a downtime uses its lead up.
+    fn set_clock(&self) -> ClusterTime {
+        /// A node that was killed may have run for this many ms after its last sign of life.
+        const UNNOTED_MS: u64 = crate::store::MAX_REST_MS + 60_000;
+        let downtime_ms = self.report.downtime_ms.filter(|_| !self.registry.is_member()).unwrap_or_default();
+        let lead_ms = self.report.ahead_ms.saturating_sub(downtime_ms.saturating_sub(UNNOTED_MS));
+        let time = ClusterTime::ahead_by(self.options.node, lead_ms);
+        time.see(self.last_us);
+        // Lists have carried the times of the last run, and the system clock may have been set back since.
+        let alive_ms = self.report.last_alive_ms.unwrap_or_default();
+        time.see(alive_ms.saturating_add(self.report.ahead_ms).saturating_mul(1_000));
+        self.registry.raise_ref_floor(alive_ms);
+        time
+    }
+
+    /// Stores the doubt about lost configurations as a row, because the next start finds a sound log.
+    fn record_damage(&mut self) -> Result<()> {
+        if self.report.damage.is_some() && self.store.level() >= format::CONFIGURATIONS {
+            let since_us = date_us().max(self.registry.configurations().latest_us().saturating_add(1));
+            let doubt = Row::Configuration(RecordKey::Doubt, Some(Record::Doubt(since_us)));
+            self.store.append_later([&doubt])?;
+            self.registry.apply(doubt, self.now_ms, false);
+        }
+        Ok(())
+    }
+
+    fn open_generation(&mut self) -> Result<(), StoreError> {
+        self.report.moved_aside = self.store.try_start_generation(&mut self.registry.rows())?;
+        Ok(())
+    }
+}
+
+/// Applies stored rows to the registry, and returns the time of their latest stamp in µs.
+pub(super) fn apply_rows(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
+    let mut last_us = 0;
+    for row in rows {
+        let mut beat_ms = 0;
+        if let Row::Instance(_, Some(instance)) = &row {
+            last_us = last_us.max(instance.version.stamp.time_us);
+            // A removed instance is forgotten some time after its removal, whose time isn't stored.
+            beat_ms = if instance.is_listed() { 0 } else { now_ms };
+        }
+        registry.apply(row, beat_ms, false);
+    }
+    last_us
 }

@@ -470,7 +470,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
     // Delete the files on disk, so that the committer has to write all rows again.
     std::fs::remove_dir_all(dir.path()).unwrap();
     let mut committer = Committer {
-        presumptions: Default::default(),
+        notes: Default::default(),
         registry,
         store,
         clock: AwakeClock::starting_at(1),

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use super::Committer;
-use super::restore::Unhealthy;
 use crate::model::Row;
 use crate::os::clock::wall_now_ms;
 use crate::registry::RowCursor;
@@ -71,7 +70,7 @@ impl Committer {
         self.store.note_ahead(self.time.ahead_ms());
         let ticked = self.store.try_tick(wall_now_ms(), rows);
         self.feed.iter().for_each(|feed| feed.note_alive(self.store.noted_ms()));
-        self.presumptions.look_after(&self.registry, &mut self.store, now);
+        self.notes.look_after(&self.registry, &mut self.store, now);
         let is_compaction_due = self.measure();
         let done = match self.retry {
             Some((at, pause)) if now >= at => return self.mend(pause),
@@ -96,7 +95,7 @@ impl Committer {
                     "a new store has been written; writes work again"
                 );
                 // The folder may have been emptied.
-                self.presumptions.save(&self.registry, &mut self.store);
+                self.notes.save_presumptions(&self.registry, &mut self.store);
                 self.status.set_failure(None);
                 self.retry = None;
             }
@@ -122,7 +121,7 @@ impl Committer {
         }
         self.store.note_ahead(self.time.ahead_ms());
         let stopped_ms = self.store.closing_ms(wall_now_ms());
-        Unhealthy::write(&self.registry, &self.options.store, stopped_ms);
+        self.notes.write_unhealthy(&self.registry, stopped_ms);
         self.store.close(self.registry.row_count() as u64, stopped_ms)
     }
 

@@ -1,16 +1,28 @@
-//! Decides the health of restored ephemeral instances.
+//! Decides the health of restored ephemeral instances, which holds until their clients are heard.
+//!
+//! That health changes too often to be logged, so the flags in stored rows are stale. After a long downtime, every
+//! instance is presumed dead. Otherwise it is healthy, unless one of the two files of [`HealthNotes`] names it:
+//!
+//! | file | names the instances that | is written | outlasts |
+//! |---|---|---|---|
+//! | [`presumed-dead`](presumptions) | are presumed dead | while the node runs | a kill |
+//! | [`unhealthy.json`](unhealthy) | are unhealthy | at an orderly stop | only that stop |
+//!
+//! A member has neither file, because its peers may hear the clients while it is down.
 
 mod presumptions;
 mod unhealthy;
 
 use std::sync::Arc;
+use std::time::Instant;
 
+use foldhash::HashMap;
+
+use super::Start;
 use crate::model::{Instance, Row};
 use crate::registry::{Registry, Service, Slot};
+use crate::store::Durability;
 use crate::store::datadir::DataDir;
-use crate::store::{self, Durability};
-pub(in crate::commit) use presumptions::Presumptions;
-pub(in crate::commit) use unhealthy::Unhealthy;
 
 /// The health of a restored ephemeral instance until its client is heard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,16 +32,45 @@ pub(in crate::commit) enum Assumed {
     Dead,
 }
 
-/// Returns the folder in which a node notes the health of instances. Only a single node with a store has one.
-fn notes_dir(registry: &Registry, options: &store::Options) -> Option<DataDir> {
-    (options.durability != Durability::Off && !registry.is_member()).then(|| DataDir::at(&options.dir))
+/// What a node remembers about health for its next start. The committer keeps it up to date.
+#[derive(Default)]
+pub(in crate::commit) struct HealthNotes {
+    /// The folder of both files. It is `None` on a member, and without a store.
+    dir: Option<DataDir>,
+    /// The instances in `presumed-dead`, by their hashes. The further fields are about that file too.
+    cells: HashMap<u64, presumptions::Cell>,
+    /// The number of cells that the file had when it was last saved.
+    capacity: usize,
+    /// Whether the file may lack an instance that is presumed dead.
+    is_behind: bool,
+    /// Whether the last look has found no noted instance that is still presumed dead.
+    is_obsolete: bool,
+    looked: Option<Instant>,
 }
 
-/// Gives the restored ephemeral instances their health. The node couldn't receive heartbeats while it was down, so their
-/// timeouts start at `now_ms`.
-///
-/// Returns the number of instances that are only unhealthy because they are presumed dead.
-pub(in crate::commit) fn begin(
+impl Start<'_> {
+    pub(super) fn decide_health(&mut self) -> HealthNotes {
+        let has_notes = self.options.store.durability != Durability::Off && !self.registry.is_member();
+        let mut notes = HealthNotes { dir: has_notes.then(|| DataDir::at(&self.options.store.dir)), ..<_>::default() };
+        let at_stop = notes.take_unhealthy(self.report.last_alive_ms);
+        notes.read_presumptions(&mut self.store);
+        let was_long = self.report.downtime_ms.is_some_and(|ms| ms > self.options.max_downtime_ms);
+        let dead = assume_health(self.registry, self.now_ms, |service, slot| {
+            let is_dead = was_long || notes.presumes_dead(service, slot);
+            let assumed = if is_dead { Assumed::Dead } else { at_stop.of(service, slot) };
+            notes.is_behind |= assumed == Assumed::Dead;
+            assumed
+        });
+        self.report.unhealthy_until_beat = if was_long { dead } else { 0 };
+        // Save before the store records that the node is alive. After that, a further start would see a short downtime.
+        notes.save_presumptions(self.registry, &mut self.store);
+        notes
+    }
+}
+
+/// Gives the restored ephemeral instances their health. Their timeouts start at `now_ms`, because the node heard no
+/// heartbeats while it was down. Returns the number of instances that are only unhealthy because they are presumed dead.
+pub(in crate::commit) fn assume_health(
     registry: &Registry,
     now_ms: u64,
     mut assume: impl FnMut(&Service, &Slot) -> Assumed,

@@ -6,7 +6,7 @@
 //!
 //! **The note never hides a client that is back.** A cell is cleared and synced before its instance is listed again, and
 //! a note that can't be updated is removed. The note only counts while a flag in the file `tail` is set. Earlier
-//! releases clear that flag when they run. A member has no note, because its peers may hear the clients.
+//! releases clear that flag when they run.
 
 use std::fs::{self, File};
 use std::io;
@@ -15,15 +15,16 @@ use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
 
+use super::HealthNotes;
 use crate::commit::resolve::Step;
 use crate::model::Row;
 use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
 use crate::os::sync::sync_content;
 use crate::registry::{Registry, Service, Slot, digest};
+use crate::store::Store;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::PRESUMED_DEAD;
-use crate::store::{Options, Store};
 
 const TARGET: &str = "nacre::commit::restore::presumptions";
 const CELL_BYTES: usize = 8;
@@ -33,24 +34,9 @@ const MIN_CELLS: usize = 512;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// One noted instance. It keeps its cell when it expires, because a crash can undo an expiry that is not synced yet.
-struct Cell {
+pub(super) struct Cell {
     index: usize,
     slot: Weak<Slot>,
-}
-
-/// The note, as the committer keeps it.
-#[derive(Default)]
-pub(in crate::commit) struct Presumptions {
-    /// `None` if this node keeps no note.
-    dir: Option<DataDir>,
-    cells: HashMap<u64, Cell>,
-    /// The number of cells that the file had when it was last saved.
-    capacity: usize,
-    /// Whether the file may lack an instance that is presumed dead.
-    pub(in crate::commit) is_behind: bool,
-    /// Whether the last look has found no noted instance that is still presumed dead.
-    is_obsolete: bool,
-    looked: Option<Instant>,
 }
 
 /// Returns the same as [`digest::of_key`], without building the key.
@@ -89,15 +75,14 @@ fn update(dir: &DataDir, may_create: bool, write: impl FnOnce(&File) -> io::Resu
     sync_content(&file)
 }
 
-impl Presumptions {
+impl HealthNotes {
     /// Reads the note that the last run has left.
-    pub(in crate::commit) fn read(registry: &Registry, options: &Options, store: &mut Store) -> Self {
-        let mut note = Self { dir: super::notes_dir(registry, options), ..Self::default() };
-        match note.dir.as_ref().filter(|_| store.vouches_for_note()).map(|dir| dir.read(PRESUMED_DEAD)) {
+    pub(super) fn read_presumptions(&mut self, store: &mut Store) {
+        match self.dir.as_ref().filter(|_| store.vouches_for_note()).map(|dir| dir.read(PRESUMED_DEAD)) {
             Some(Ok(bytes)) => {
                 let hashes = bytes.as_chunks::<CELL_BYTES>().0.iter().map(|cell| u64::from_le_bytes(*cell));
                 let noted = hashes.enumerate().filter(|(_, hash)| *hash != 0);
-                note.cells = noted.map(|(index, hash)| (hash, Cell { index, slot: Weak::new() })).collect();
+                self.cells = noted.map(|(index, hash)| (hash, Cell { index, slot: Weak::new() })).collect();
             }
             Some(Err(error)) => {
                 tracing::warn!(
@@ -108,11 +93,10 @@ impl Presumptions {
             }
             None => {}
         }
-        store.vouch_for_note(!note.cells.is_empty());
-        note
+        store.vouch_for_note(!self.cells.is_empty());
     }
 
-    pub(in crate::commit) fn has(&self, service: &Service, slot: &Slot) -> bool {
+    pub(super) fn presumes_dead(&self, service: &Service, slot: &Slot) -> bool {
         !self.cells.is_empty() && self.cells.contains_key(&hash_of_slot(service, slot))
     }
 
@@ -151,7 +135,7 @@ impl Presumptions {
         if self.looked.is_none_or(|looked| now >= looked + PAUSE) {
             self.looked = Some(now);
             if self.is_behind || self.capacity < registry.instance_count() {
-                self.save(registry, store);
+                self.save_presumptions(registry, store);
             }
             let mut slots = self.cells.values().filter_map(|cell| cell.slot.upgrade());
             self.is_obsolete = slots.all(|slot| slot.is_gone() || !slot.is_presumed_dead());
@@ -176,7 +160,7 @@ impl Presumptions {
     }
 
     /// Writes the whole file, unless it is long enough and nothing is noted. After a failure, the next look tries again.
-    pub(in crate::commit) fn save(&mut self, registry: &Registry, store: &mut Store) {
+    pub(in crate::commit) fn save_presumptions(&mut self, registry: &Registry, store: &mut Store) {
         let Some(dir) = &self.dir.clone() else { return };
         if std::mem::take(&mut self.is_behind) {
             self.gather(registry);

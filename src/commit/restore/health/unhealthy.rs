@@ -1,8 +1,5 @@
 //! Carries the health of ephemeral instances from an orderly stop to the next start.
 //!
-//! Their health is not logged, so the flags in their stored rows are stale. Instead, a node that runs alone writes the
-//! unhealthy ones to a file when it stops. A member doesn't, because its peers may hear these clients meanwhile.
-//!
 //! The file names the stop that it belongs to, so it doesn't count after an earlier release has run in the folder. A
 //! start without it is like one after a kill.
 
@@ -11,16 +8,15 @@ use std::io::{ErrorKind, Write};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Assumed, notes_dir};
+use super::{Assumed, HealthNotes};
 use crate::registry::{Registry, Service, Slot};
-use crate::store::Options;
 use crate::store::datadir::layout::UNHEALTHY;
 
 const TARGET: &str = "nacre::commit::restore::unhealthy";
 
 /// The instances that were unhealthy at a stop, by the hashes under which members compare them.
 #[derive(Default, Serialize, Deserialize)]
-pub(in crate::commit) struct Unhealthy {
+pub(super) struct Unhealthy {
     /// The time with which the store was closed, in Unix ms.
     stopped_ms: u64,
     instances: BTreeSet<(u64, u64)>,
@@ -28,11 +24,11 @@ pub(in crate::commit) struct Unhealthy {
     presumed_dead: BTreeSet<(u64, u64)>,
 }
 
-impl Unhealthy {
+impl HealthNotes {
     /// Writes the file for a store that is about to be closed with the time `stopped_ms`.
-    pub(in crate::commit) fn write(registry: &Registry, options: &Options, stopped_ms: u64) {
-        let Some(dir) = notes_dir(registry, options) else { return };
-        let mut note = Self { stopped_ms, ..Self::default() };
+    pub(in crate::commit) fn write_unhealthy(&self, registry: &Registry, stopped_ms: u64) {
+        let Some(dir) = &self.dir else { return };
+        let mut note = Unhealthy { stopped_ms, ..Unhealthy::default() };
         for service in registry.services() {
             for slot in service.slots().iter().filter(|slot| slot.is_ephemeral() && !slot.with(|known| known.healthy)) {
                 let hashes = (service.number(), slot.address());
@@ -43,25 +39,35 @@ impl Unhealthy {
         if !note.instances.is_empty()
             && let Err(error) = dir.replace(UNHEALTHY, |file| file.write_all(&serde_json::to_vec(&note)?))
         {
-            tracing::warn!(target: TARGET, %error, "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start");
+            tracing::warn!(
+                target: TARGET,
+                %error,
+                "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start"
+            );
         }
     }
 
     /// Reads and removes the file. It only counts if the store was last in use at `alive_ms`.
-    pub(in crate::commit) fn take(registry: &Registry, options: &Options, alive_ms: Option<u64>) -> Self {
-        let Some(dir) = notes_dir(registry, options) else { return Self::default() };
+    pub(super) fn take_unhealthy(&self, alive_ms: Option<u64>) -> Unhealthy {
+        let Some(dir) = &self.dir else { return Unhealthy::default() };
         let read = dir.read(UNHEALTHY).and_then(|bytes| {
             // A file that stays does no harm, because the time of the store moves on.
             let _ = dir.remove(UNHEALTHY);
-            Ok(serde_json::from_slice::<Self>(&bytes)?)
+            Ok(serde_json::from_slice::<Unhealthy>(&bytes)?)
         });
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
-            tracing::warn!(target: TARGET, %error, "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout");
+            tracing::warn!(
+                target: TARGET,
+                %error,
+                "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout"
+            );
         }
         read.ok().filter(|note| Some(note.stopped_ms) == alive_ms).unwrap_or_default()
     }
+}
 
-    pub(in crate::commit) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
+impl Unhealthy {
+    pub(super) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
         if self.instances.is_empty() {
             return Assumed::Healthy;
         }
