@@ -51,7 +51,7 @@ use super::datadir::layout::{self, BACKUP_SERIES, CONFIGURATIONS_MARK, COPY_MARK
 use super::datadir::lock::Lock;
 use super::datadir::tail::{Checkpoint, GenerationList, Tail};
 use super::datadir::{Current, DataDir, explained, unusable};
-use super::{StoreError, format1, targets};
+use super::{StoreError, targets};
 use crate::error::Result;
 use crate::model::format::{self, Level};
 use crate::os::files::{Space, open_to_sync};
@@ -155,9 +155,34 @@ impl Wal {
     /// This is necessary after each start and after each failure. It fails while another store is in the folder, or
     /// its disk is away.
     pub(super) fn begin_generation(&mut self) -> Result<(), StoreError> {
+        self.close_generation();
+        self.claim_folder()?;
+        self.sync_older()?;
+        // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
+        // the damage can be stored.
+        if last_checkpoint(self.folder.path()).is_some() {
+            self.open_tail()?;
+        }
+        self.check_space()?;
+        // A generation leaves the list before it is removed, because a kill in between would look like damage.
+        self.store_list()?;
+        self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
+        let engine = self.fence.create(self.next, Engine::create)??;
+        engine.insert_marker()?;
+        self.complete_folder()?;
+        self.first = self.next;
+        self.engine = Some(engine);
+        Ok(())
+    }
+
+    fn close_generation(&mut self) {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
             self.mark_doubtful();
         }
+    }
+
+    /// Makes sure that the folder is still that of this log. If its lock or its tail is gone, batches may be gone too.
+    fn claim_folder(&mut self) -> Result<(), StoreError> {
         self.follow_remount()?;
         self.fence.renew().inspect_err(|_| self.make_way())?;
         if !self.lock.is_in_place(self.folder.path()) {
@@ -170,34 +195,34 @@ impl Wal {
             self.checkpoint.has_list = false;
             self.mark_doubtful();
         }
-        // An earlier process may have been killed before its last batches were on disk, so that only the operating
-        // system has them. Sync them now, before newer batches follow.
-        self.sync_older().map_err(|error| {
-            self.mark_doubtful();
-            StoreError::because("the log can't be synced", &error)
-        })?;
-        // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
-        // the damage can be stored.
-        if last_checkpoint(self.folder.path()).is_some() {
-            self.open_tail()?;
+        Ok(())
+    }
+
+    /// Syncs the batches of a killed process, which only the operating system may have, before newer ones follow.
+    fn sync_older(&mut self) -> Result<(), StoreError> {
+        for source in self.folder.sources().unwrap_or_default().iter().filter(|source| source.path.exists()) {
+            if let Err(error) = open_to_sync(&source.path).and_then(|file| sync_content(&file)) {
+                self.mark_doubtful();
+                return Err(StoreError::because("the log can't be synced", &error));
+            }
         }
-        let free = free_bytes(self.folder.path())?;
-        if free < MIN_FREE_BYTES {
-            return Err(StoreError::NoSpace(format!("no space left on the device: {free} bytes are free")));
+        Ok(())
+    }
+
+    fn check_space(&self) -> Result<(), StoreError> {
+        match free_bytes(self.folder.path())? {
+            MIN_FREE_BYTES.. => Ok(()),
+            free => Err(StoreError::NoSpace(format!("no space left on the device: {free} bytes are free"))),
         }
-        // A generation leaves the list before it is removed, because a kill in between would look like damage.
-        self.store_list()?;
-        self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
-        let engine = self.fence.create(self.next, Engine::create)??;
-        engine.insert_marker(format1::later_schema())?;
+    }
+
+    /// Writes the tail, its list and `CURRENT` where the folder lacks them.
+    fn complete_folder(&mut self) -> Result<(), StoreError> {
         self.open_tail()?;
-        // The tail may be a new file, which has no list yet.
         self.store_list()?;
         if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
             self.folder.set_current(self.list.begin).map_err(|error| self.unwritable("CURRENT", &error))?;
         }
-        self.first = self.next;
-        self.engine = Some(engine);
         Ok(())
     }
 
@@ -238,14 +263,6 @@ impl Wal {
             }
         }
         Ok(())
-    }
-
-    fn sync_older(&self) -> std::io::Result<()> {
-        let sources = self.folder.sources().unwrap_or_default();
-        sources
-            .iter()
-            .filter(|source| source.path.exists())
-            .try_for_each(|source| sync_content(&open_to_sync(&source.path)?))
     }
 
     /// Whether the log accepts batches. After a failed write it doesn't, until

@@ -13,7 +13,7 @@ use crate::model::format::Level;
 use crate::store::datadir::layout::{DB_FILE, IMPORT};
 use crate::store::datadir::tail::GenerationList;
 use crate::store::datadir::{DataDir, Source};
-use crate::store::{COPY_BATCH_BYTES, StoreError, codec, format1, targets};
+use crate::store::{COPY_BATCH_BYTES, StoreError, codec, targets};
 
 /// Rows that are no part of the log yet. Dropping the draft removes them.
 pub(in crate::store) struct Draft {
@@ -94,7 +94,7 @@ impl Wal {
     pub(in crate::store) fn begin_draft(&self) -> Result<Draft, StoreError> {
         let place = Place(self.folder.clone());
         let engine = Engine::create(&self.folder.checked_path(IMPORT)?)?;
-        engine.insert_marker(format1::later_schema())?;
+        engine.insert_marker()?;
         Ok(Draft {
             engine,
             place,

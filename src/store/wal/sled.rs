@@ -169,8 +169,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Adds a key and a value that are no part of the log.
-    pub(super) fn insert_marker(&self, (key, value): (&[u8], Vec<u8>)) -> Result<(), StoreError> {
+    /// Adds the pair that keeps the program of format 1 away. It is no part of the log.
+    pub(super) fn insert_marker(&self) -> Result<(), StoreError> {
+        let (key, value) = crate::store::format1::later_schema();
         let db = self.db()?;
         flatten(catch_panic(|| db.insert(key, value).map(drop)))
     }
