@@ -10,8 +10,8 @@
 //! private function `change`, and returns plain values. So no transport ever has a command. Conditions on the state, such
 //! as "only if the service is empty", are part of the command.
 //!
-//! On a member, `forwarding` decides which node handles a request, `age` refuses a change that has waited through a
-//! pause, and `unrepeated` waits for the peers.
+//! Every change passes the list in `checks`. On a member, `forwarding` decides which node handles a request, and
+//! `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `incidents` and `misses` have the requests about
 //! alarms. `owner` has the use cases of the test that owns a node.
@@ -69,21 +69,11 @@ fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Outpu
 
 /// Like [`change`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
 async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command: Command) -> Result<Outcome> {
-    checks::keep_lifetime(app, &mut command);
-    if admitted.has_names_of_1x() {
-        checks::check_for_1x(app, &command)?;
-    }
     // The member that has forwarded the request gets the state of these instances, even if the change fails.
     if let Some(forwarded) = admitted.forwarded() {
         forwarded.note(&command.instances());
     }
-    checks::check_preload(app, admitted, &command)?;
-    checks::check(app, &command)?;
-    room::check_growth(app, &command)?;
-    // A heartbeat that heals its instance undoes nothing, however old it is.
-    if !command.is_observed() {
-        age::check(app, admitted).await?;
-    }
+    checks::all(app, admitted, &mut command).await?;
     let mut changed = unrepeated::of(app, &command);
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
@@ -107,14 +97,13 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command:
 }
 
 /// Queues a command about ephemeral instances at once, and returns a future for its outcome. Commands take effect in
-/// the order of these calls.
+/// the order of these calls. The caller has checked the age of the request.
 fn enqueue(
     app: &App,
     admitted: &Admitted,
-    command: Command,
+    mut command: Command,
     stamp: Stamp,
 ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
-    checks::check(app, &command)?;
-    room::check_growth(app, &command)?;
+    checks::at_once(app, admitted, &mut command)?;
     app.commit.enqueue_by(command, stamp, admitted.author(app))
 }

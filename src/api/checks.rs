@@ -1,10 +1,19 @@
-//! Decides whether a request may create a service with a wide name, which Nacos 2.x allows and Nacos 1.x doesn't.
+//! Has the one list of checks that the change of a request passes, in this order:
 //!
-//! The HTTP API of Nacos 1.x creates no such service. The other APIs do, as soon as every member would keep it. Once
-//! the service exists, every API can use it.
+//! | check | applies to | why |
+//! |---|---|---|
+//! | lifetime | the replacement of a kit's own instance | No client sends beats for it, so it must not begin to expire. |
+//! | names of 1.x | a new service, through the API of Nacos 1.x | That API refuses the *wide* names that Nacos 2.x allows. |
+//! | preloading | a client's agreed change, while a cluster awaits `--preload` | The cluster would count as filled before it is. |
+//! | wide names | a new service with such a name | Every member must be able to keep it. |
+//! | disk space | a change that adds to instances or services | The next compaction must still fit. |
+//! | age | all but heartbeats, on a member that was paused | The sender may have gone elsewhere. An old heartbeat undoes nothing. |
+//!
+//! A refusal for age comes late on purpose. So a use case that queues its command under a lock calls [`age::check`] before
+//! it takes that lock, and then [`at_once`]. What the node does by itself, such as an expiry, passes no check.
 
 use super::configurations::preload;
-use super::{Admitted, App};
+use super::{Admitted, App, age, room};
 use crate::error::{Error, Result};
 use crate::model::command::Command;
 use crate::model::format::WIDE_NAMES;
@@ -12,34 +21,24 @@ use crate::model::lifetime::Lifetime;
 use crate::model::member::Member;
 use crate::registry::{check_service_name, is_service_name, is_storable_name};
 
-/// Fails if `command` would create a service that Nacos 1.x refuses.
-pub(super) fn check_for_1x(app: &App, command: &Command) -> Result<()> {
-    new_wide_name(app, command).map_or(Ok(()), check_service_name)
+/// Runs all checks.
+pub(super) async fn all(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
+    at_once(app, admitted, command)?;
+    if command.is_observed() { Ok(()) } else { age::check(app, admitted).await }
 }
 
-/// Fails if `command` would create a service that this node or another member can't keep.
-pub(super) fn check(app: &App, command: &Command) -> Result<()> {
-    let Some(name) = new_wide_name(app, command) else { return Ok(()) };
-    if !is_storable_name(name) {
-        let rule = "names may have no white space or control characters, and groups no '*' or '/'";
-        return Err(Error::Input(format!("Param 'serviceName' is illegal, {rule}")));
-    }
-    if app.members.others().iter().any(Member::is_nacos) {
-        return check_service_name(name);
-    }
-    // Stored rows can prove the level of a member that has been down since this node started.
-    if app.registry.has_layers() { Ok(()) } else { app.members.require_level(WIDE_NAMES) }
+/// Runs all checks but that of the age.
+pub(super) fn at_once(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
+    keep_lifetime(app, command);
+    let wide_name = new_wide_name(app, command);
+    wide_name.filter(|_| admitted.has_names_of_1x()).map_or(Ok(()), check_service_name)?;
+    check_preload(app, admitted, command)?;
+    wide_name.map_or(Ok(()), |name| check_wide_name(app, name))?;
+    room::check_growth(app, command)
 }
 
-/// Returns the name of the service that `command` would create, unless Nacos 1.x allows it.
-fn new_wide_name<'c>(app: &App, command: &'c Command) -> Option<&'c str> {
-    let service = command.created_service().filter(|service| !is_service_name(&service.name))?;
-    app.registry.find_service(service).is_none().then_some(&*service.name)
-}
-
-/// Lets a command that replaces an instance of the owner keep its lifetime, because no client sends beats for it.
-/// This does nothing on a node without an owner, which has no roll.
-pub(super) fn keep_lifetime(app: &App, command: &mut Command) {
+/// Only a node that a kit owns has a roll.
+fn keep_lifetime(app: &App, command: &mut Command) {
     if app.state().roll.get().is_some()
         && let Command::Register(key, instance) | Command::Replace(key, instance, _) = command
         && key.ephemeral
@@ -50,10 +49,26 @@ pub(super) fn keep_lifetime(app: &App, command: &mut Command) {
     }
 }
 
-/// Fails if a client's change would make the cluster count as filled before it is.
-#[inline]
-pub(super) fn check_preload(app: &App, admitted: &Admitted, command: &Command) -> Result<()> {
+/// Returns the name of the service that `command` would create, unless Nacos 1.x allows it.
+fn new_wide_name<'c>(app: &App, command: &'c Command) -> Option<&'c str> {
+    let service = command.created_service().filter(|service| !is_service_name(&service.name))?;
+    app.registry.find_service(service).is_none().then_some(&*service.name)
+}
+
+fn check_preload(app: &App, admitted: &Admitted, command: &Command) -> Result<()> {
     let Some(group) = &app.consensus else { return Ok(()) };
     let reason = preload::obstacle(app).filter(|_| !admitted.is_member() && group.is_agreed(command));
     reason.map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))
+}
+
+fn check_wide_name(app: &App, name: &str) -> Result<()> {
+    if !is_storable_name(name) {
+        let rule = "names may have no white space or control characters, and groups no '*' or '/'";
+        return Err(Error::Input(format!("Param 'serviceName' is illegal, {rule}")));
+    }
+    if app.members.others().iter().any(Member::is_nacos) {
+        return check_service_name(name);
+    }
+    // Stored rows can prove the level of a member that has been down since this node started.
+    if app.registry.has_layers() { Ok(()) } else { app.members.require_level(WIDE_NAMES) }
 }
