@@ -42,6 +42,7 @@ pub mod settings;
 pub mod status;
 pub mod subscription;
 pub(crate) mod tie;
+pub(crate) mod transition;
 pub(crate) mod watch;
 pub(crate) mod weight;
 

@@ -24,8 +24,9 @@ use crate::model::configuration::RecordKey;
 use crate::model::configuration::variant::BETA;
 use crate::model::journal::{Setback, Why};
 use crate::model::settings::{Setting, SettingKey};
-use crate::model::{Instance, Row, ServiceKey};
-use crate::registry::{Before, Change, Registry, Service, Slot};
+use crate::model::transition::{Effect, Transition};
+use crate::model::{Row, ServiceKey};
+use crate::registry::{Change, Registry, Service, Slot};
 
 /// This many routine changes may come at once.
 const BURST: i64 = 10_000;
@@ -59,7 +60,7 @@ pub(crate) struct Deed {
 
 pub(crate) enum Noted {
     /// An instance with its content before and after the change.
-    Instance(Arc<Service>, Arc<Slot>, Option<Arc<Instance>>, Option<Arc<Instance>>),
+    Instance(Arc<Service>, Arc<Slot>, Transition),
     /// A row that is not an instance. The flag is true for the row of a service that existed before the change.
     Row(Box<Row>, bool),
     /// The routine changes of this service are left out from now on.
@@ -236,20 +237,7 @@ impl Recorder<'_> {
             }
             _ => {}
         }
-        let change = apply(step);
-        match &change {
-            Some(Change::Put { service, slot, before: Before::Missing, .. }) => {
-                self.note_instance((registry, service, slot), None, Some(slot.instance()), deed, cause);
-            }
-            Some(Change::Put { service, slot, before: Before::Other(before), .. }) => {
-                self.note_instance((registry, service, slot), Some(before), Some(slot.instance()), deed, cause);
-            }
-            Some(Change::Removed { service, slot, .. }) => {
-                self.note_instance((registry, service, slot), Some(&slot.instance()), None, deed, cause);
-            }
-            _ => {}
-        }
-        change
+        apply(step).inspect(|change| self.note_instance(change, deed, cause, registry))
     }
 
     fn note_row(&mut self, row: &Row, deed: &Deed, registry: &Registry) {
@@ -286,25 +274,14 @@ impl Recorder<'_> {
         }
     }
 
-    fn note_instance(
-        &mut self,
-        (registry, service, slot): (&Registry, &Arc<Service>, &Arc<Slot>),
-        before: Option<&Arc<Instance>>,
-        after: Option<Arc<Instance>>,
-        deed: &Deed,
-        cause: Why,
-    ) {
-        self.state.setbacks.note(
-            (registry, service, slot),
-            (before.map(Arc::as_ref), after.as_deref()),
-            cause,
-            self.at_ms,
-        );
+    fn note_instance(&mut self, change: &Change, deed: &Deed, cause: Why, registry: &Registry) {
+        let Some((service, slot, transition)) = change.transition() else { return };
+        self.state.setbacks.note(registry, service, slot, &transition, cause, self.at_ms);
         // Operators also drain by a registration, and other members learn of every drain from a peer.
-        let is_drain = before.zip(after.as_ref()).is_some_and(|(before, after)| before.enabled != after.enabled);
+        let is_drain = matches!(transition.effect(), Effect::Changed(difference) if difference.enabled.is_some());
         let is_routine = deed.is_routine && !is_drain;
         if !is_routine || self.admits(service) {
-            let noted = Noted::Instance(service.clone(), slot.clone(), before.cloned(), after);
+            let noted = Noted::Instance(service.clone(), slot.clone(), transition);
             self.push(Deed { cause, is_routine, ..deed.clone() }, noted);
         }
     }

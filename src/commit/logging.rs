@@ -10,8 +10,9 @@ use crate::model::account::AccountChange;
 use crate::model::account::outsider::Outsider;
 use crate::model::command::{Cause, Command, LabelChange, Switch, SwitchChange};
 use crate::model::configuration::RecordKey;
+use crate::model::transition::{Effect, Transition};
 use crate::model::{Row, ServiceKey};
-use crate::registry::{Before, Change, Slot};
+use crate::registry::{Change, Slot};
 
 const EVENT: &str = "nacre::event";
 const SERVICE: &str = "nacre::service";
@@ -32,22 +33,9 @@ fn health_reason(cause: Cause) -> Option<&'static str> {
 /// Logs a change of the registry.
 pub(super) fn log_change(change: &Change, user: Option<&str>) {
     match change {
-        Change::Put { service, slot, before, cause } => {
-            log_instance(service.key(), slot, matches!(before, Before::Missing), *cause, user);
-        }
-        Change::Removed { service, slot, cause } => {
-            let key = service.key();
-            if *cause == Cause::Silence {
-                tracing::info!(
-                    target: SERVICE,
-                    "[AUTO-DELETE-IP] namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
-                );
-            }
-            tracing::info!(
-                target: EVENT,
-                user,
-                "[IP-UPDATED] {{IP-DEAD}} namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
-            );
+        Change::Put { service, slot, cause, .. } | Change::Removed { service, slot, cause } => {
+            let transition = change.transition().map(|(.., transition)| transition);
+            log_instance(service.key(), slot, transition.as_ref().map(Transition::effect), *cause, user);
         }
         Change::ServiceRemoved { service, cause } => {
             let key = service.key();
@@ -68,37 +56,25 @@ pub(super) fn log_change(change: &Change, user: Option<&str>) {
     }
 }
 
-fn log_instance(key: &ServiceKey, slot: &Slot, new: bool, cause: Cause, user: Option<&str>) {
-    match health_reason(cause) {
-        Some(why) if slot.with(|known| known.healthy) => tracing::info!(
-            target: EVENT,
-            user,
-            "{{IP-ENABLED}} namespace: {}, service: {}, ip: {}, {why}", key.namespace, key.name, Place(slot)
-        ),
-        Some(why) => tracing::info!(
-            target: EVENT,
-            user,
-            "{{IP-DISABLED}} namespace: {}, service: {}, ip: {}, {why}", key.namespace, key.name, Place(slot)
-        ),
-        None if new => tracing::info!(
-            target: EVENT,
-            user,
-            "[IP-UPDATED] {{IP-NEW}} namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
-        ),
-        None => tracing::info!(
-            target: EVENT,
-            user,
-            "[IP-UPDATED] namespace: {}, service: {}, ip: {}", key.namespace, key.name, Place(slot)
-        ),
-    }
-}
-
-/// Displays an instance as `ip:port@cluster`, as Nacos does.
-struct Place<'s>(&'s Slot);
-
-impl std::fmt::Display for Place<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}:{}@{}", self.0.ip(), self.0.port(), self.0.cluster())
+/// Logs what has happened to an instance. A repeated registration has no `effect`.
+fn log_instance(key: &ServiceKey, slot: &Slot, effect: Option<Effect<'_>>, cause: Cause, user: Option<&str>) {
+    let ServiceKey { namespace, name } = key;
+    let place = std::fmt::from_fn(|f| {
+        write!(f, "namespace: {namespace}, service: {name}, ip: {}:{}@{}", slot.ip(), slot.port(), slot.cluster())
+    });
+    match (effect, health_reason(cause)) {
+        (Some(Effect::Removed(_)), _) => {
+            if cause == Cause::Silence {
+                tracing::info!(target: SERVICE, "[AUTO-DELETE-IP] {place}");
+            }
+            tracing::info!(target: EVENT, user, "[IP-UPDATED] {{IP-DEAD}} {place}");
+        }
+        (_, Some(why)) if slot.with(|known| known.healthy) => {
+            tracing::info!(target: EVENT, user, "{{IP-ENABLED}} {place}, {why}");
+        }
+        (_, Some(why)) => tracing::info!(target: EVENT, user, "{{IP-DISABLED}} {place}, {why}"),
+        (Some(Effect::Added), None) => tracing::info!(target: EVENT, user, "[IP-UPDATED] {{IP-NEW}} {place}"),
+        (Some(Effect::Changed(_)) | None, None) => tracing::info!(target: EVENT, user, "[IP-UPDATED] {place}"),
     }
 }
 

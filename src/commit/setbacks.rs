@@ -9,6 +9,7 @@ use foldhash::fast::RandomState;
 
 use crate::model::address::with_port;
 use crate::model::journal::{Crash, Loss, Setback, Why};
+use crate::model::transition::Transition;
 use crate::model::{Instance, ServiceKey, ServiceSettings};
 use crate::registry::{Registry, Service, Slot};
 
@@ -59,8 +60,10 @@ impl Setbacks {
     /// Notes a change of an instance that has taken effect.
     pub(super) fn note(
         &mut self,
-        (registry, service, slot): (&Registry, &Arc<Service>, &Arc<Slot>),
-        (before, after): (Option<&Instance>, Option<&Instance>),
+        registry: &Registry,
+        service: &Arc<Service>,
+        slot: &Arc<Slot>,
+        Transition { before, after }: &Transition,
         cause: Why,
         at_ms: u64,
     ) {
@@ -73,9 +76,9 @@ impl Setbacks {
             (None, _) if slot.is_ephemeral() && service.len() == 1 => self.alone_since_ms.insert(number, at_ms),
             _ => self.alone_since_ms.remove(&number),
         };
-        let Some(last) = before.filter(|before| before.is_usable() && !after.is_some_and(Instance::is_usable)) else {
-            return;
-        };
+        let after = after.as_deref();
+        let is_lost = |before: &&Instance| before.is_usable() && !after.is_some_and(Instance::is_usable);
+        let Some(last) = before.as_deref().filter(is_lost) else { return };
         // A peer's removal of a connected client looks the same after its death, until that peer says otherwise.
         let is_unsure = cause == Why::Peer && after.is_none() && last.connected_client().is_some();
         let is_orderly =
@@ -89,8 +92,10 @@ impl Setbacks {
                 crashes.push(Crash { at_ms, instance: with_port(slot.ip(), slot.port()), cause, size, is_belated });
             }
         }
-        let (service, slot, alone_ms) = (service.clone(), slot.clone(), alone_since_ms.map(|ms| ms.abs_diff(at_ms)));
-        self.lost.insert(number, Lost { service, slot, at_ms, cause, is_orderly, alone_ms, size, crashes });
+        let alone_ms = alone_since_ms.map(|ms| ms.abs_diff(at_ms));
+        let lost =
+            Lost { service: service.clone(), slot: slot.clone(), at_ms, cause, is_orderly, alone_ms, size, crashes };
+        self.lost.insert(number, lost);
     }
 
     /// Takes what was noted. The work is done by the iterator, so that it needs no lock.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::backlog::Step;
 use super::database::{Database, damage};
 use super::detail::Detail;
-use super::look::{Look, Place};
+use super::look::Place;
 use crate::commit::feed::Deed;
 use crate::model::account::outsider::Outsider;
 use crate::model::address::{ip_text, with_port};
@@ -22,9 +22,8 @@ use crate::model::labels::Labels;
 use crate::model::plural::counted;
 use crate::model::restart::RestoreReport;
 use crate::model::settings::{Setting, SettingKey, Switches};
-use crate::model::{
-    ClusterSettings, HealthChecker, Instance, Metadata, Row, Selector, ServiceKey, ServiceSettings, release,
-};
+use crate::model::transition::{Difference, Effect, Transition};
+use crate::model::{ClusterSettings, HealthChecker, Metadata, Row, Selector, ServiceKey, ServiceSettings, release};
 use crate::registry::Registry;
 
 /// The topic of the memos that hold the summaries.
@@ -71,72 +70,32 @@ pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -
     Entry { cause: Some(deed.cause), user, address, ..Entry::new(time_ms, subject, action) }
 }
 
-/// What has happened to an instance.
-pub(super) enum Transition {
-    Added,
-    Removed,
-    /// The action and the detail of its entry.
-    Changed(Action, String),
-}
-
-/// The part of an instance or of a look that entries tell of.
-pub(super) struct Traits<'a> {
-    healthy: bool,
-    enabled: bool,
-    weight: f64,
-    /// The pairs in the order of their keys.
-    metadata: Vec<(&'a str, &'a str)>,
-}
-
-impl<'a> From<&'a Instance> for Traits<'a> {
-    fn from(Instance { healthy, enabled, weight, metadata, .. }: &'a Instance) -> Self {
-        let metadata = metadata.as_ref().map(|pairs| pairs.iter().collect()).unwrap_or_default();
-        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata }
+/// An entry has one action. If `enabled` and the health change together, it names the former.
+fn update(Difference { before, after, healthy, enabled, weight }: Difference<'_>) -> (Action, String) {
+    let action = match (enabled, healthy) {
+        (Some(false), _) => Action::Drained,
+        (Some(true), _) => Action::Enabled,
+        (None, Some(false)) => Action::Unhealthy,
+        (None, Some(true)) => Action::Recovered,
+        (None, None) => Action::Updated,
+    };
+    let mut detail = Detail::default();
+    let [old, new] = [before, after].map(|one| Vec::from_iter(one.metadata.iter().flat_map(Metadata::iter)));
+    detail.compare("metadata.", &old, &new);
+    if let Some(weight) = weight {
+        detail.add(["", "weight"], Some(&before.weight.to_string()), Some(&weight.to_string()));
     }
-}
-
-impl<'a> From<&'a Look> for Traits<'a> {
-    fn from(Look { healthy, enabled, weight, metadata, .. }: &'a Look) -> Self {
-        let metadata = metadata.iter().flatten().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata }
-    }
-}
-
-impl Transition {
-    /// Compares two states of an instance that differ.
-    pub(super) fn between<'a, T: Into<Traits<'a>>>(before: Option<T>, after: Option<T>) -> Self {
-        match (before, after) {
-            (None, _) => Self::Added,
-            (Some(_), None) => Self::Removed,
-            (Some(before), Some(after)) => Self::of_update(&before.into(), &after.into()),
-        }
-    }
-
-    fn of_update(before: &Traits<'_>, after: &Traits<'_>) -> Self {
-        let action = match (before.enabled, after.enabled, before.healthy, after.healthy) {
-            (true, false, ..) => Action::Drained,
-            (false, true, ..) => Action::Enabled,
-            (.., true, false) => Action::Unhealthy,
-            (.., false, true) => Action::Recovered,
-            _ => Action::Updated,
-        };
-        let mut detail = Detail::default();
-        detail.compare("metadata.", &before.metadata, &after.metadata);
-        if before.weight != after.weight {
-            detail.add(["", "weight"], Some(&before.weight.to_string()), Some(&after.weight.to_string()));
-        }
-        Self::Changed(action, detail.finish())
-    }
+    (action, detail.finish())
 }
 
 /// Returns the entry for a change of an instance.
-pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: Transition) -> Entry {
-    let (action, detail) = match (change, deed.cause) {
-        (Transition::Added, _) => (Action::Registered, String::new()),
-        (Transition::Removed, Why::Silence) => (Action::Expired, String::new()),
-        (Transition::Removed, Why::Request) => (Action::Deregistered, String::new()),
-        (Transition::Removed, _) => (Action::Removed, String::new()),
-        (Transition::Changed(action, detail), _) => (action, detail),
+pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: &Transition) -> Entry {
+    let (action, detail) = match (change.effect(), deed.cause) {
+        (Effect::Added, _) => (Action::Registered, String::new()),
+        (Effect::Removed(_), Why::Silence) => (Action::Expired, String::new()),
+        (Effect::Removed(_), Why::Request) => (Action::Deregistered, String::new()),
+        (Effect::Removed(_), _) => (Action::Removed, String::new()),
+        (Effect::Changed(difference), _) => update(difference),
     };
     let mut entry = entry(at_ms, deed, Subject::of_service(Kind::Instance, service), action);
     entry.instance = Some(with_port(&place.ip, place.port));

@@ -1,6 +1,7 @@
 //! Defines what the journal knows of one instance: its [`Place`] in the service, and its [`Look`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rusqlite::Result;
 use serde::{Deserialize, Serialize};
@@ -70,6 +71,13 @@ impl Look {
         let metadata = metadata.as_ref().map(|all| all.iter().map(|(key, value)| (key.into(), value.into())).collect());
         let (id, further) = (id.as_deref().map(str::to_owned), Vec::new());
         Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata, id, further }
+    }
+
+    /// Returns an instance with the properties that entries tell of.
+    pub(super) fn instance(&self) -> Arc<Instance> {
+        let Self { healthy, enabled, weight, .. } = *self;
+        let metadata = self.metadata.clone().map(FromIterator::from_iter);
+        Arc::new(Instance { healthy, enabled, weight, metadata, ..Instance::default() })
     }
 
     /// Whether clients would send requests to the instance.

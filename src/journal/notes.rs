@@ -8,7 +8,7 @@ use rusqlite::Result;
 
 use super::backlog::Step;
 use super::database::Database;
-use super::describe::{self, Transition};
+use super::describe;
 use super::lists::{InstanceChange, List};
 use super::look::{Look, LookJson, Place};
 use crate::commit::date_ms;
@@ -16,6 +16,7 @@ use crate::commit::feed::{Deed, Note, Noted};
 use crate::model::address::with_port;
 use crate::model::configuration::RecordKey;
 use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
+use crate::model::transition::Transition;
 use crate::model::{Instance, Row, ServiceKey};
 use crate::registry::{Registry, Slot};
 
@@ -57,7 +58,7 @@ impl Present {
 /// Returns about how many bytes a note adds to the journal.
 pub(super) fn bytes(note: &Note) -> u64 {
     let metadata = match &note.what {
-        Noted::Instance(_, _, _, Some(after)) => after.metadata.as_ref(),
+        Noted::Instance(_, _, Transition { after: Some(after), .. }) => after.metadata.as_ref(),
         Noted::Instance(..) | Noted::Row(..) | Noted::Gap(_) => None,
     };
     let pairs = metadata.iter().flat_map(|metadata| metadata.iter());
@@ -71,7 +72,7 @@ impl Database {
         let mut steps = Vec::with_capacity(2 * notes.len());
         for Note { at_ms, deed, what } in notes {
             match what {
-                Noted::Instance(service, slot, before, after) => {
+                Noted::Instance(service, slot, change @ Transition { before, after }) => {
                     let look = after.as_deref().map(LookJson::of);
                     // Clients see no difference if only the version or the lifetime has changed. Health and weight are
                     // compared first, because that is cheaper than printing the old instance as JSON.
@@ -83,7 +84,6 @@ impl Database {
                         continue;
                     }
                     let (key, place) = (service.key(), Place::of(slot));
-                    let change = Transition::between(before.as_deref(), after.as_deref());
                     let entry = describe::instance(*at_ms, deed, key, &place, change);
                     if has_lists {
                         steps.push(Step::Instance(InstanceChange::new(key, *at_ms, place, look)));
@@ -144,8 +144,11 @@ impl Database {
             }
             let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
             for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
-                let change = Transition::between(known.get(place), now.get(place));
-                self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, change), false)?;
+                let change = Transition {
+                    before: known.get(place).map(Look::instance),
+                    after: now.get(place).map(Look::instance),
+                };
+                self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, &change), false)?;
             }
             if let Some((last, _)) = known.iter().find(|(_, look)| look.is_usable())
                 && !now.values().any(Look::is_usable)

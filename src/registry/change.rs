@@ -7,6 +7,7 @@ use super::service::Service;
 use super::slot::Slot;
 use crate::model::command::Cause;
 use crate::model::configuration::Key;
+use crate::model::transition::Transition;
 use crate::model::{Instance, InstanceKey};
 
 /// One change of the registry (the data in memory) that has taken effect.
@@ -82,6 +83,18 @@ pub enum Before {
 }
 
 impl Change {
+    /// Returns the instance that this change has added, altered or removed. A repeated registration alters nothing.
+    pub(crate) fn transition(&self) -> Option<(&Arc<Service>, &Arc<Slot>, Transition)> {
+        let (service, slot, before) = match self {
+            Change::Put { service, slot, before: Before::Missing, .. } => (service, slot, None),
+            Change::Put { service, slot, before: Before::Other(before), .. } => (service, slot, Some(before.clone())),
+            Change::Removed { service, slot, .. } => (service, slot, Some(slot.instance())),
+            _ => return None,
+        };
+        let after = matches!(self, Change::Put { .. }).then(|| slot.instance());
+        Some((service, slot, Transition { before, after }))
+    }
+
     /// Sets the cause of a change. The registry doesn't know why it is changed, so it creates each change with a
     /// preliminary cause. The caller knows the reason and sets it with this method.
     pub fn because_of(mut self, why: Cause) -> Self {

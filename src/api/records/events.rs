@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::model::ServiceKey;
 use crate::model::command::Cause;
-use crate::model::{Instance, ServiceKey};
-use crate::registry::{Before, Change, Registry, Service, Slot};
+use crate::model::transition::{Difference, Effect};
+use crate::registry::{Change, Registry, Service, Slot};
 
 /// The number of events that are kept.
 const KEPT: usize = 512;
@@ -172,25 +173,14 @@ type Subject<'c> = (&'c Arc<Service>, Option<&'c Arc<Slot>>);
 /// Translates a change of the registry into an event. Returns `None` for changes that people need not know about.
 fn describe(change: &Change) -> Option<(Subject<'_>, Kind, Reason)> {
     Some(match change {
-        Change::Put { before: Before::Same, .. } | Change::Unchanged { .. } | Change::Unlisted(_) => return None,
-        Change::Presumption { .. } => return None,
-        Change::Configuration(_) => return None,
-        Change::Put { service, slot, before: Before::Missing, cause } => {
-            ((service, Some(slot)), Kind::Registered, peer_or_none(*cause))
-        }
-        Change::Put { slot, before: Before::Other(before), .. }
-            if before.connected_client().is_some() && slot.with(|now| now.looks_like(before)) =>
-        {
+        Change::Unchanged { .. } | Change::Unlisted(_) | Change::Presumption { .. } | Change::Configuration(_) => {
             return None;
         }
-        Change::Put { service, slot, before: Before::Other(before), cause } => {
-            let (kind, reason) = slot.with(|now| difference(before, now, *cause));
+        Change::Put { cause, .. } | Change::Removed { cause, .. } => {
+            let (service, slot, transition) = change.transition()?;
+            let (kind, reason) = in_words(transition.effect(), *cause)?;
             ((service, Some(slot)), kind, reason)
         }
-        Change::Removed { service, slot, cause: Cause::Silence } => {
-            ((service, Some(slot)), Kind::Expired, Reason::Silence(slot.with(Instance::delete_timeout_ms)))
-        }
-        Change::Removed { service, slot, cause } => ((service, Some(slot)), Kind::Deregistered, peer_or_none(*cause)),
         Change::ServiceCreated { service } | Change::Settings { service, new: true } => {
             ((service, None), Kind::Created, Reason::None)
         }
@@ -206,31 +196,30 @@ fn peer_or_none(cause: Cause) -> Reason {
     if cause == Cause::Peer { Reason::Peer } else { Reason::None }
 }
 
-/// Compares two versions of an instance, and returns what has changed. If several properties have changed, the result
-/// names the one that matters most to clients: first the health, then whether the instance is online, then the weight,
-/// then the metadata.
-fn difference(before: &Instance, now: &Instance, cause: Cause) -> (Kind, Reason) {
-    if before.healthy != now.healthy {
-        let reason = match cause {
-            Cause::Beat => Reason::Beat,
-            Cause::Silence => Reason::Silence(now.beat_timeout_ms()),
-            Cause::Check => Reason::Check,
-            Cause::HealthRequest | Cause::Request => Reason::Request,
-            Cause::Peer => Reason::Peer,
-            Cause::Empty | Cause::Death => Reason::None,
-        };
-        return (if now.healthy { Kind::Recovered } else { Kind::Unhealthy }, reason);
-    }
-    let reason = if before.enabled != now.enabled {
-        if now.enabled { Reason::Online } else { Reason::Offline }
-    } else if before.weight != now.weight {
-        Reason::Weight(now.weight)
-    } else if before.metadata != now.metadata {
-        Reason::Metadata
-    } else {
-        peer_or_none(cause)
-    };
-    (Kind::Updated, reason)
+/// An event has one reason, so it names the first of these that has changed: health, `enabled`, weight and metadata.
+fn in_words(effect: Effect<'_>, cause: Cause) -> Option<(Kind, Reason)> {
+    Some(match effect {
+        Effect::Added => (Kind::Registered, peer_or_none(cause)),
+        Effect::Removed(last) if cause == Cause::Silence => (Kind::Expired, Reason::Silence(last.delete_timeout_ms())),
+        Effect::Removed(_) => (Kind::Deregistered, peer_or_none(cause)),
+        Effect::Changed(it) if it.before.connected_client().is_some() && it.after.looks_like(it.before) => return None,
+        Effect::Changed(Difference { healthy: Some(healthy), after, .. }) => {
+            let reason = match cause {
+                Cause::Beat => Reason::Beat,
+                Cause::Silence => Reason::Silence(after.beat_timeout_ms()),
+                Cause::Check => Reason::Check,
+                Cause::HealthRequest | Cause::Request => Reason::Request,
+                Cause::Peer => Reason::Peer,
+                Cause::Empty | Cause::Death => Reason::None,
+            };
+            (if healthy { Kind::Recovered } else { Kind::Unhealthy }, reason)
+        }
+        Effect::Changed(Difference { enabled: Some(true), .. }) => (Kind::Updated, Reason::Online),
+        Effect::Changed(Difference { enabled: Some(false), .. }) => (Kind::Updated, Reason::Offline),
+        Effect::Changed(Difference { weight: Some(weight), .. }) => (Kind::Updated, Reason::Weight(weight)),
+        Effect::Changed(it) if it.before.metadata != it.after.metadata => (Kind::Updated, Reason::Metadata),
+        Effect::Changed(_) => (Kind::Updated, peer_or_none(cause)),
+    })
 }
 
 #[cfg(test)]
@@ -240,7 +229,7 @@ mod tests {
     use crate::model::command::{Address, Command, Patch};
     use crate::model::fact::Stamp;
     use crate::model::lifetime::{ConnectedClient, Lifetime};
-    use crate::model::{InstanceKey, Row, ServiceSettings};
+    use crate::model::{Instance, InstanceKey, Row, ServiceSettings};
 
     const START_MS: u64 = 100_000;
 
@@ -287,6 +276,9 @@ mod tests {
         assert_eq!(world.run(patch(offline), 20), [(Kind::Updated, Reason::Offline)]);
         let weight = Patch { weight: Some(0.2), ..Patch::default() };
         assert_eq!(world.run(patch(weight), 30), [(Kind::Updated, Reason::Weight(0.2))]);
+        let both = |is_on| patch(Patch { enabled: Some(is_on), healthy: Some(!is_on), ..Patch::default() });
+        assert_eq!(world.run(both(true), 40), [(Kind::Unhealthy, Reason::Request)]);
+        assert_eq!(world.run(both(false), 50), [(Kind::Recovered, Reason::Request)]);
         let last_beat_ms = world.registry.find(&key(80)).unwrap().last_beat_ms();
         let fade = Command::TurnUnhealthy { key: key(80), last_beat_ms };
         assert_eq!(world.run(fade, 16_000), [(Kind::Unhealthy, Reason::Silence(15_000))]);
