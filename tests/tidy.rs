@@ -51,7 +51,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("settings", &[]),
     ("telemetry", &["settings"]),
     ("registry", &[]),
-    ("store", &["telemetry", "wire::checker", "wire::metadata", "wire::selector"]),
+    ("store", &["telemetry", "wire::checker", "wire::datum", "wire::metadata", "wire::selector"]),
     ("commit", &["store", "registry", "telemetry"]),
     ("health", &["registry", "commit", "telemetry"]),
     ("push", &["registry", "commit", "wire"]),

@@ -37,7 +37,7 @@ pub use import::{Imported, import};
 pub(crate) use import::{check_vacant, fill, import_within};
 pub(crate) use incoming::{check_importable, check_row, rows_of_export};
 pub use inspect::{Inspection, inspect};
-pub(crate) use nacos::{nacos_cluster, nacos_instance, nacos_service};
+pub(crate) use nacos::{nacos_cluster, nacos_service};
 pub use owner::Owner;
 pub(crate) use reading::{has_user, settings, stored_rows};
 pub(super) use rescue::check_not_interrupted;

@@ -8,10 +8,10 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
-use super::lenient::{self, Lenient};
+use super::lenient::{self};
 use super::{json, metadata};
 use crate::error::{Error, Result};
 use crate::model::{DEFAULT_BEAT_INTERVAL_MS, Metadata};
@@ -38,7 +38,7 @@ pub struct Beat<'a> {
     pub weight: f64,
     /// Whether the instance is ephemeral, that is, removed when its heartbeats stop. This is true if the field is
     /// missing.
-    #[serde(deserialize_with = "or_true")]
+    #[serde(deserialize_with = "lenient::or_true")]
     pub ephemeral: bool,
     /// The metadata of the instance, or `None` if the heartbeat has none.
     #[serde(deserialize_with = "metadata::read")]
@@ -49,10 +49,6 @@ impl Default for Beat<'_> {
     fn default() -> Self {
         Self { ip: "".into(), port: 0, cluster: "".into(), weight: 0.0, ephemeral: true, metadata: None }
     }
-}
-
-fn or_true<'de, D: Deserializer<'de>>(source: D) -> Result<bool, D::Error> {
-    Ok(Lenient::deserialize(source)?.0.unwrap_or(true))
 }
 
 /// Reads the parameter `beat`. The result is `Ok(None)` for a light heartbeat, which has a blank text or the JSON value

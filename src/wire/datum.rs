@@ -1,4 +1,5 @@
-//! Prints and reads the lists of ephemeral instances that Nacos nodes send each other (`spec/distro.md` 2 and 3).
+//! Prints and reads the lists of ephemeral instances that Nacos nodes send each other (`spec/distro.md` 2 and 3). An
+//! import reads the same JSON from the files and the API of Nacos.
 //!
 //! Nacos calls the whole list of one service a *datum*. Nodes send each other many of them in one JSON object, in which
 //! each datum has a key:
@@ -8,7 +9,6 @@
 //!     {"key": "...", "value": {"instanceList": [...]}, "timestamp": 1}}
 //! ```
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::model::weight::bounded_weight;
 use crate::model::{DEFAULT_APP, DEFAULT_CLUSTER, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
 
 /// Nacos nodes exchange the ephemeral instances of each service under a key. All of these keys begin with this text.
-const EPHEMERAL: &str = "com.alibaba.nacos.naming.iplist.ephemeral.";
+pub(crate) const EPHEMERAL: &str = "com.alibaba.nacos.naming.iplist.ephemeral.";
 /// The text that separates the namespace from the name of the service in a key, as in `public##GROUP@@NAME`.
 const SEPARATOR: &str = "##";
 /// Before instances are printed as JSON, this many bytes of memory are reserved for each of them.
@@ -68,7 +68,7 @@ pub struct Listed {
 /// Appends a JSON object with the ephemeral instances of several services.
 pub fn write(data: &[Datum], out: &mut Vec<u8>) {
     #[derive(Serialize)]
-    struct DatumJson<V> {
+    struct Printed<V> {
         key: String,
         value: V,
         timestamp: u64,
@@ -86,51 +86,41 @@ pub fn write(data: &[Datum], out: &mut Vec<u8>) {
             FullInstance::for_node(&host, &datum.service.name, listed.last_beat_ms, &no_metadata)
         });
         let key = key(&datum.service);
-        (key.clone(), DatumJson { key, value: Value { instance_list: Array(instances) }, timestamp: 1 })
+        (key.clone(), Printed { key, value: Value { instance_list: Array(instances) }, timestamp: 1 })
     });
     json::write(&Object(data), out);
 }
 
-/// The JSON object with the ephemeral instances of one service, as another node sends it. All fields except `value` are
-/// ignored.
+/// A datum as another node sends it. All other fields are ignored.
 #[derive(Deserialize)]
-struct DatumMessage<'a> {
-    #[serde(borrow)]
-    value: ValueMessage<'a>,
+struct DatumJson {
+    value: ListJson<false>,
 }
 
-/// The JSON object `{"instanceList": [...]}`, in which another node sends the instances of a service. Reading fails if
-/// the field `instanceList` is missing. Otherwise the service would seem to have no instances, and this node would
-/// remove them all.
+/// The value of a datum. Its list is required, because the service would otherwise seem to have no instances.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct ValueMessage<'a> {
-    #[serde(borrow)]
-    instance_list: Vec<InstanceMessage<'a>>,
+struct ListJson<const EXACT: bool> {
+    instance_list: Vec<InstanceJson<EXACT>>,
 }
 
-/// The JSON object of an instance that another node has sent. Fields that are not listed here are ignored. For example,
-/// `serviceName` isn't needed, because the service is already known.
+/// An instance as Nacos prints it. Other fields are ignored. An import needs `EXACT` types, and a message doesn't.
 #[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct InstanceMessage<'a> {
-    #[serde(borrow)]
-    instance_id: Lenient<Cow<'a, str>>,
-    #[serde(borrow)]
-    ip: Lenient<Cow<'a, str>>,
-    port: Lenient<i32>,
-    weight: Lenient<f64>,
-    healthy: Lenient<bool>,
-    enabled: Lenient<bool>,
+#[serde(rename_all = "camelCase", default = "InstanceJson::default")]
+struct InstanceJson<const EXACT: bool> {
+    instance_id: Lenient<String, EXACT>,
+    ip: Lenient<String, EXACT>,
+    port: Lenient<i32, EXACT>,
+    weight: Lenient<f64, EXACT>,
+    healthy: Lenient<bool, EXACT>,
+    enabled: Lenient<bool, EXACT>,
     ephemeral: Lenient<bool>,
-    marked: Lenient<bool>,
-    #[serde(borrow)]
-    cluster_name: Lenient<Cow<'a, str>>,
+    marked: Lenient<bool, EXACT>,
+    cluster_name: Lenient<String, EXACT>,
     #[serde(default = "no_pairs", deserialize_with = "metadata::read")]
     metadata: Option<Metadata>,
     last_beat: Lenient<f64>,
-    #[serde(borrow)]
-    app: Lenient<Cow<'a, str>>,
+    app: Lenient<String, EXACT>,
 }
 
 /// Returns the metadata of an instance whose JSON has no field `metadata`. Nacos nodes leave out this field if the
@@ -139,22 +129,16 @@ fn no_pairs() -> Option<Metadata> {
     Some(Metadata::default())
 }
 
-impl InstanceMessage<'_> {
-    /// Converts the received JSON object to an instance. Returns `None` for a persistent instance. `clusters` collects
-    /// the names of clusters, so that all instances of a cluster share the memory of its name.
-    fn listed(self, service: &ServiceKey, clusters: &mut HashSet<Arc<str>>) -> Result<Option<Listed>, String> {
-        if self.ephemeral.0 == Some(false) {
-            return Ok(None);
-        }
+impl<const EXACT: bool> InstanceJson<EXACT> {
+    /// Returns the instance with the key of a persistent one. A negative weight stays, so that an import refuses it.
+    fn read(self, service: &ServiceKey) -> Result<(InstanceKey, Instance), String> {
         let cluster = self.cluster_name.0.filter(|name| !name.is_empty()).unwrap_or(DEFAULT_CLUSTER.into());
-        let cluster = clusters.get(&*cluster).cloned().unwrap_or_else(|| cluster.into());
-        clusters.insert(cluster.clone());
-        let ip = self.ip.0.filter(|ip| !ip.trim().is_empty()).ok_or("an instance has no ip")?;
-        let port = self.port.0.unwrap_or_default();
-        let key = InstanceKey { service: service.clone(), cluster, ip: ip.into(), port, ephemeral: true };
-        let weight = self.weight.0.unwrap_or(1.0);
+        let ip = self.ip.0.filter(|ip| EXACT || !ip.trim().is_empty()).ok_or("an instance has no ip")?;
+        let port = self.port.0.or((!EXACT).then_some(0)).ok_or("missing field `port`")?;
+        let key =
+            InstanceKey { service: service.clone(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
         let mut instance = Instance {
-            weight: bounded_weight(weight),
+            weight: self.weight.0.map_or(1.0, |weight| if weight < 0.0 { weight } else { bounded_weight(weight) }),
             healthy: self.healthy.0.unwrap_or(true),
             enabled: self.enabled.0.unwrap_or(true),
             lifetime: Lifetime::of_flag(self.marked.0.unwrap_or_default()),
@@ -165,9 +149,35 @@ impl InstanceMessage<'_> {
         let usual_id = Host::new(&key, &instance).id(&service.name).into_owned();
         instance.id = self.instance_id.0.filter(|id| *id != usual_id).map(Into::into);
         check_size(&key, &instance)?;
-        let last_beat_ms = self.last_beat.0.unwrap_or_default() as u64;
-        Ok(Some(Listed { key, instance: Arc::new(instance), last_beat_ms }))
+        Ok((key, instance))
     }
+}
+
+impl ListJson<false> {
+    /// Returns the ephemeral instances. Those of one cluster share the memory of its name.
+    fn ephemeral(self, service: &ServiceKey) -> Result<Vec<Listed>, String> {
+        let mut clusters = HashSet::<Arc<str>>::new();
+        let listed = |json: InstanceJson<false>| {
+            let last_beat_ms = json.last_beat.0.unwrap_or_default() as u64;
+            let (key, instance) = json.read(service)?;
+            let cluster = clusters.get(&key.cluster).cloned().unwrap_or(key.cluster);
+            clusters.insert(cluster.clone());
+            let instance = Arc::new(Instance { weight: bounded_weight(instance.weight), ..instance });
+            Ok(Listed { key: InstanceKey { cluster, ephemeral: true, ..key }, instance, last_beat_ms })
+        };
+        self.instance_list.into_iter().filter(|json| json.ephemeral.0 != Some(false)).map(listed).collect()
+    }
+}
+
+/// Reads one instance of `service` for an import. Its key is that of a persistent instance.
+pub(crate) fn import_instance(service: &ServiceKey, json: &str) -> Result<(InstanceKey, Instance), String> {
+    serde_json::from_str::<InstanceJson<true>>(json).map_err(|error| error.to_string())?.read(service)
+}
+
+/// Like [`import_instance`], for the value of a datum.
+pub(crate) fn import_list(service: &ServiceKey, json: &str) -> Result<Vec<(InstanceKey, Instance)>, String> {
+    let list: ListJson<true> = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    list.instance_list.into_iter().map(|json| json.read(service)).collect()
 }
 
 /// Returns an error if the instance is larger than the store accepts.
@@ -197,13 +207,8 @@ pub fn parse(body: &[u8]) -> Result<Vec<Datum>> {
     let mut data = Vec::new();
     for (key, message) in messages {
         let Some(service) = service_of(&key) else { continue };
-        let message: DatumMessage<'_> =
-            serde_json::from_str(message.get()).map_err(|fault| unreadable(fault.to_string()))?;
-        let (mut instances, mut clusters) = (Vec::new(), HashSet::new());
-        for instance in message.value.instance_list {
-            instances.extend(instance.listed(&service, &mut clusters).map_err(unreadable)?);
-        }
-        data.push(Datum { service, instances });
+        let datum: DatumJson = serde_json::from_str(message.get()).map_err(|fault| unreadable(fault.to_string()))?;
+        data.push(Datum { instances: datum.value.ephemeral(&service).map_err(unreadable)?, service });
     }
     Ok(data)
 }

@@ -88,10 +88,10 @@ pub struct InstanceRecord {
     #[serde(deserialize_with = "one_if_null")]
     pub weight: f64,
     /// Whether the instance is healthy.
-    #[serde(deserialize_with = "true_if_null")]
+    #[serde(deserialize_with = "lenient::or_true")]
     pub healthy: bool,
     /// Whether other clients get to see the instance.
-    #[serde(deserialize_with = "true_if_null")]
+    #[serde(deserialize_with = "lenient::or_true")]
     pub enabled: bool,
     #[serde(deserialize_with = "or_default")]
     cluster_name: String,
@@ -110,11 +110,7 @@ impl Default for InstanceRecord {
 }
 
 fn one_if_null<'de, D: serde::Deserializer<'de>>(source: D) -> Result<f64, D::Error> {
-    Ok(lenient::Lenient::deserialize(source)?.0.unwrap_or(1.0))
-}
-
-fn true_if_null<'de, D: serde::Deserializer<'de>>(source: D) -> Result<bool, D::Error> {
-    Ok(lenient::Lenient::deserialize(source)?.0.unwrap_or(true))
+    Ok(lenient::Lenient::<f64>::deserialize(source)?.0.unwrap_or(1.0))
 }
 
 /// Returns a name without blanks at its ends, as the HTTP API reads it, or `default` if nothing is left.

@@ -18,9 +18,9 @@ use super::bounds::count_values;
 use super::number;
 
 /// A field of type `T` that a client may send as a JSON string, number or boolean. For example, a port can be `80` or
-/// `"80"`. The value is `None` if the field is `null` or missing.
+/// `"80"`. The value is `None` if the field is `null` or missing. With `EXACT`, nothing is converted.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub(super) struct Lenient<T>(pub(super) Option<T>);
+pub(super) struct Lenient<T, const EXACT: bool = false>(pub(super) Option<T>);
 
 impl<T> Lenient<T> {
     pub(super) fn is_null(&self) -> bool {
@@ -28,7 +28,7 @@ impl<T> Lenient<T> {
     }
 }
 
-impl<T> Default for Lenient<T> {
+impl<T, const EXACT: bool> Default for Lenient<T, EXACT> {
     fn default() -> Self {
         Self(None)
     }
@@ -36,7 +36,7 @@ impl<T> Default for Lenient<T> {
 
 /// A type that can be read from a JSON string, number or boolean. `text` is the value as it is written in the JSON,
 /// without quotes.
-pub(super) trait FromScalar<'a>: Sized {
+pub(super) trait FromScalar<'a>: Deserialize<'a> {
     fn from_scalar(text: Cow<'a, str>) -> Option<Self>;
 }
 
@@ -77,8 +77,11 @@ impl FromScalar<'_> for bool {
     }
 }
 
-impl<'de, T: FromScalar<'de>> Deserialize<'de> for Lenient<T> {
+impl<'de, T: FromScalar<'de>, const EXACT: bool> Deserialize<'de> for Lenient<T, EXACT> {
     fn deserialize<D: Deserializer<'de>>(source: D) -> Result<Self, D::Error> {
+        if EXACT {
+            return Option::deserialize(source).map(Self);
+        }
         // Read the number as a text, so that `1.50` in metadata doesn't become `1.5`.
         let json = <&'de RawValue>::deserialize(source)?.get();
         let text = match json.as_bytes().first() {
@@ -108,7 +111,12 @@ fn unquoted(json: &str) -> serde_json::Result<Cow<'_, str>> {
 
 /// Reads a JSON string, number or boolean for a field. The JSON value `null` gives the default value of the type.
 pub(super) fn or_default<'de, D: Deserializer<'de>, T: FromScalar<'de> + Default>(source: D) -> Result<T, D::Error> {
-    Ok(Lenient::deserialize(source)?.0.unwrap_or_default())
+    Ok(Lenient::<T>::deserialize(source)?.0.unwrap_or_default())
+}
+
+/// Like [`or_default`], for a truth value that is true unless the client says otherwise.
+pub(super) fn or_true<'de, D: Deserializer<'de>>(source: D) -> Result<bool, D::Error> {
+    Ok(Lenient::<bool>::deserialize(source)?.0.unwrap_or(true))
 }
 
 /// Reads a struct from a JSON object at the beginning of `text`. Anything after the object is ignored, as in Nacos.

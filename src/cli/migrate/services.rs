@@ -23,7 +23,8 @@ use crate::model::parts::Parts;
 use crate::model::plural::counted;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings};
 use crate::registry::{check_cluster_name, check_storable_name};
-use crate::store::tools::{nacos_cluster, nacos_instance, nacos_service};
+use crate::store::tools::{nacos_cluster, nacos_service};
+use crate::wire::datum::import_instance;
 
 const KEPT: &str = "These instances of connected clients are disabled or have a weight. What an operator has set stays \
                     until their process ends";
@@ -130,7 +131,7 @@ fn add_instances(harvest: &mut Harvest, service: &ServiceKey, hosts: &[Value], c
     let name = |ip: &str, port| format!("{} in {}", with_port(ip, port), name_of(service));
     let kind = |ephemeral| if ephemeral { RowKind::EphemeralInstances } else { RowKind::PersistentInstances };
     for host in hosts {
-        let read = nacos_instance(service, &host.to_string()).and_then(|(key, instance)| {
+        let read = import_instance(service, &host.to_string()).and_then(|(key, instance)| {
             check_cluster_name(&key.cluster).map_err(|error| error.message().to_owned())?;
             Ok((InstanceKey { ephemeral: is_ephemeral(host), ..key }, instance))
         });

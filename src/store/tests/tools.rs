@@ -501,14 +501,15 @@ fn persistent_data_of_a_real_server_come_in() {
 #[test]
 fn a_wrong_record_of_a_real_server_is_named_and_nothing_comes_in() {
     let file = "public/com.alibaba.nacos.naming.x";
+    let listing =
+        |one| format!(r#"{{"key":"com.alibaba.nacos.naming.iplist.a##b@@c","value":{{"instanceList":[{one}]}}}}"#);
     for (text, said) in [
         ("{\"key\":\"x\",\"value\":{}}", "unknown key"),
         ("", "EOF while parsing"),
         ("{\"key\":\"com.alibaba.nacos.naming.iplist.x\",\"value\":{}}", "the key has no"),
-        (
-            "{\"key\":\"com.alibaba.nacos.naming.iplist.a##b@@c\",\"value\":{\"instanceList\":[{\"ip\":\"1\"}]}}",
-            "missing field `port`",
-        ),
+        (&*listing(r#"{"ip":"1"}"#), "missing field `port`"),
+        (&*listing(r#"{"ip":"1","port":80.5}"#), "invalid type"),
+        (&*listing(r#"{"ip":"1","port":80,"weight":-1}"#), "a weight must be"),
         (
             "{\"key\":\"com.alibaba.nacos.naming.domains.meta.a##b@@c\",\"value\":{\"selector\":{\"type\":\"odd\"}}}",
             "SelectorType.odd",

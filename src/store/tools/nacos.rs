@@ -15,19 +15,13 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::error::{Error, Result};
-use crate::model::encoding;
-use crate::model::lifetime::Lifetime;
 use crate::model::settings::{Setting, SettingKey, Switches};
-use crate::model::weight::bounded_weight;
-use crate::model::{
-    ClusterKey, ClusterSettings, DEFAULT_APP, DEFAULT_CLUSTER, Instance, InstanceKey, Metadata, Row, ServiceKey,
-    ServiceSettings,
-};
+use crate::model::{ClusterKey, ClusterSettings, Metadata, Row, ServiceKey, ServiceSettings, encoding};
+use crate::wire::datum::{self, EPHEMERAL};
 use crate::wire::{checker, metadata, selector};
 
 const SERVICE: &str = "com.alibaba.nacos.naming.domains.meta.";
 const INSTANCES: &str = "com.alibaba.nacos.naming.iplist.";
-const EPHEMERAL: &str = "com.alibaba.nacos.naming.iplist.ephemeral.";
 const SWITCHES: &str = "00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
 /// Maximum size in bytes of a data file of Nacos that can be imported. Each file holds one record, for example a
 /// service, and is much smaller.
@@ -78,41 +72,6 @@ struct ClusterRecord<'a> {
     metadata: Option<&'a RawValue>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct InstancesRecord<'a> {
-    #[serde(borrow)]
-    instance_list: Vec<InstanceRecord<'a>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct InstanceRecord<'a> {
-    instance_id: Option<String>,
-    ip: String,
-    port: i32,
-    weight: Option<f64>,
-    healthy: Option<bool>,
-    enabled: Option<bool>,
-    marked: Option<bool>,
-    cluster_name: Option<String>,
-    app: Option<String>,
-    /// If this field is missing, the instance gets empty metadata. If it is `null`, the instance has no metadata, and
-    /// the API also shows `null`.
-    #[serde(borrow, default)]
-    metadata: Nullable<'a>,
-}
-
-/// A field that distinguishes `null` from a missing field. An `Option` would be `None` in both cases.
-#[derive(Default)]
-struct Nullable<'a>(Option<&'a RawValue>);
-
-impl<'de: 'a, 'a> Deserialize<'de> for Nullable<'a> {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        <&'a RawValue>::deserialize(deserializer).map(|text| Nullable(Some(text)))
-    }
-}
-
 /// Reads all records in the data folder of a Nacos server. `path` may be the home folder of Nacos, or one of the
 /// folders `data/naming` and `data/naming/data` in it.
 ///
@@ -145,9 +104,7 @@ pub(super) fn read(path: &Path, take: &mut Take<'_>) -> Result<()> {
             services.insert(key);
         } else if let Some(name) = record.key.strip_prefix(INSTANCES).filter(|_| !record.key.starts_with(EPHEMERAL)) {
             let key = service_key(name).ok_or_else(|| wrong(&"the key has no ## or no @@"))?;
-            let list: InstancesRecord<'_> = serde_json::from_str(value).map_err(|error| wrong(&error))?;
-            for one in list.instance_list {
-                let (key, instance) = instance(&key, one).map_err(|error| wrong(&error))?;
+            for (key, instance) in datum::import_list(&key, value).map_err(|what| wrong(&what))? {
                 take(Row::Instance(key, Some(Arc::new(instance))), &place)?;
             }
             named.insert(key, file.clone());
@@ -209,11 +166,6 @@ pub(crate) fn nacos_cluster(json: &str) -> Result<ClusterSettings, String> {
     cluster_settings(&serde_json::from_str(json).map_err(|error| error.to_string())?)
 }
 
-/// Reads an instance of `service` from the JSON that Nacos writes. The key is that of a persistent instance.
-pub(crate) fn nacos_instance(service: &ServiceKey, json: &str) -> Result<(InstanceKey, Instance), String> {
-    instance(service, serde_json::from_str(json).map_err(|error| error.to_string())?)
-}
-
 fn service_settings(record: &ServiceRecord<'_>) -> Result<ServiceSettings, String> {
     let selector = record.selector.map_or("", RawValue::get);
     Ok(ServiceSettings {
@@ -232,35 +184,6 @@ fn cluster_settings(record: &ClusterRecord<'_>) -> Result<ClusterSettings, Strin
         use_instance_port: record.use_instance_port.unwrap_or(default.use_instance_port),
         metadata: metadata_of(record.metadata)?.unwrap_or_default(),
     })
-}
-
-fn instance(service: &ServiceKey, record: InstanceRecord<'_>) -> Result<(InstanceKey, Instance), String> {
-    let InstanceRecord { instance_id, ip, port, weight, healthy, enabled, marked, cluster_name, app, metadata } =
-        record;
-    let cluster = cluster_name.filter(|name| !name.is_empty()).unwrap_or_else(|| DEFAULT_CLUSTER.to_owned());
-    let ordinary = format!("{ip}#{port}#{cluster}#{}", service.name);
-    let default = Instance::default();
-    let weight = match weight.unwrap_or(default.weight) {
-        // A negative weight stays, so that the import refuses it.
-        weight if weight < 0.0 => weight,
-        weight => bounded_weight(weight),
-    };
-    let value = Instance {
-        weight,
-        healthy: healthy.unwrap_or(default.healthy),
-        enabled: enabled.unwrap_or(default.enabled),
-        lifetime: Lifetime::of_flag(marked.unwrap_or_default()),
-        metadata: match metadata.0 {
-            None => default.metadata,
-            said => metadata_of(said)?,
-        },
-        id: instance_id.filter(|id| *id != ordinary).map(Into::into),
-        app: app.filter(|app| app != DEFAULT_APP).map(Into::into),
-        ..Instance::default()
-    };
-    let (cluster, ip) = (cluster.into(), ip.into());
-    let key = InstanceKey { service: service.clone(), cluster, ip, port, ephemeral: false };
-    Ok((key, value))
 }
 
 fn metadata_of(text: Option<&RawValue>) -> Result<Option<Metadata>, String> {
