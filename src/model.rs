@@ -38,6 +38,7 @@ pub(crate) mod plural;
 pub mod release;
 pub mod restart;
 pub(crate) mod return_time;
+pub(crate) mod secret;
 pub mod settings;
 pub mod status;
 pub mod subscription;

@@ -16,6 +16,7 @@ use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical, nearest};
 use super::sources::{Source, Sources};
 use super::{guessed, value};
 use crate::error::{Error, Result};
+use crate::model::secret::is_secret;
 
 /// Prefix of the properties that only nacre has.
 const OWN_PREFIX: &str = "nacre.";
@@ -179,7 +180,7 @@ pub(super) fn report(sources: &mut Sources, file: &Path) -> Result<()> {
                 report.stray_lines.push(*line);
                 continue;
             }
-            follows_secret = names::is_secret(name);
+            follows_secret = is_secret(name);
         }
         if !known.contains(&canonical(written)) {
             report.add(written, &text, source)?;

@@ -117,12 +117,6 @@ pub(super) fn variable(key: &str) -> String {
     key.to_ascii_uppercase().replace(['.', '-'], "_")
 }
 
-/// Whether a property with this name holds a secret. That includes those which only Nacos reads, such as `db.password`.
-pub(super) fn is_secret(name: &str) -> bool {
-    let name = canonical(name);
-    ["password", "secret", "identityvalue"].iter().any(|word| name.contains(word))
-}
-
 /// Finds the one of the `known` names that is most similar to `name`. Also returns the number of letters that differ.
 pub(super) fn nearest(name: &str, known: impl Iterator<Item = &'static str>) -> (&'static str, usize) {
     let name = canonical(name);

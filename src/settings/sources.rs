@@ -16,6 +16,7 @@ use super::keys::{Key, keys};
 use super::names::{self, JAVA_OPTIONS, VARIABLES, canonical};
 use super::{CONTEXT_PATH_KEY, Flags, Secret, outside, properties, token_key, value};
 use crate::error::{Error, Result};
+use crate::model::secret::is_secret;
 
 /// Maximum number of references such as `${name}` that are replaced in one value. A value with more of them probably
 /// refers to itself.
@@ -68,15 +69,14 @@ impl Setting {
 
     /// Returns the text of the value, or `(hidden)` if it is secret.
     pub fn value(&self) -> &str {
-        let is_secret = self.key.is_secret || self.has_swallowed_secret();
-        if is_secret && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
+        let is_hidden = self.key.is_secret || self.has_swallowed(is_secret);
+        if is_hidden && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
     }
 
-    /// Whether the line of a secret has become a part of this value, for example because of a `\` at the end of the line
-    /// before it.
-    fn has_swallowed_secret(&self) -> bool {
+    /// Whether the line of such a property has become a part of this value, as after a `\` at the end of a line.
+    fn has_swallowed(&self, is_such: impl Fn(&str) -> bool) -> bool {
         let mut last_words = self.text.0.rsplit('=').skip(1).map(value::last_name_in);
-        matches!(self.source, Source::File(..)) && last_words.any(|name| name.contains('.') && names::is_secret(name))
+        matches!(self.source, Source::File(..)) && last_words.any(|name| name.contains('.') && is_such(name))
     }
 
     /// Whether the property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
@@ -245,8 +245,11 @@ impl Sources {
         if matches!(source, Source::File(..)) && text.contains(char::REPLACEMENT_CHARACTER) {
             return Err(Error::Setup(format!("{source}: not UTF-8; save the file as UTF-8 or use \\uXXXX")));
         }
-        // Such a value would carry the secret into every message that names it, such as one about a path.
-        if !key.is_secret && setting.has_swallowed_secret() {
+        // Such a value would carry the secret into every message that names it, such as one about a path. Only a
+        // name that leaves no doubt stops the start.
+        let is_sure =
+            |name: &str| ["password", "secret", "identityvalue"].iter().any(|word| canonical(name).contains(word));
+        if !key.is_secret && setting.has_swallowed(is_sure) {
             return Err(setting.error("the value runs on into a secret property, which needs a line of its own"));
         }
         let value = rule(text).map_err(|allowed| setting.error(&value::must_be(text, &allowed)))?;

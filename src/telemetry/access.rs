@@ -25,25 +25,14 @@ use jiff::tz::TimeZone;
 use tracing_appender::non_blocking::NonBlocking;
 
 use super::writer::ACCESS;
+use crate::model::secret::is_secret;
 use crate::os::clock::wall_now;
 
-/// Names of query parameters with a token, which never contains a `&`.
-const TOKENS: &[&str] = &["accessToken", "access_token", "token", "code"];
-/// Names of query parameters with a secret that may contain any character. `content` is the text of a configuration,
-/// which often contains passwords. A pattern to look for in texts is `content` in the console, `config_detail` up to
-/// Nacos 2.x, and `configDetail` in 3.x.
-const SECRETS: &[&str] = &[
-    "password",
-    "newPassword",
-    "oldPassword",
-    "passwd",
-    "pwd",
-    "secret",
-    "content",
-    "config_detail",
-    "configDetail",
-    "encryptedDataKey",
-];
+/// Query parameters that are secret whatever their names say. `content` is the text of a configuration, which often contains
+/// passwords. The others are patterns to look for in such texts.
+const TEXTS: &[&str] = &["content", "config_detail", "configdetail"];
+/// Query parameters that only sound secret.
+const HARMLESS: &[&str] = &["key", "keys", "keyword"];
 /// Names of query parameters that say what a request is about. Only these are shown behind a secret.
 const SUBJECTS: [&str; 8] =
     ["dataId", "group", "groupName", "tenant", "namespaceId", "serviceName", "clusterName", "username"];
@@ -167,7 +156,7 @@ fn write_target(target: &str, line: &mut Vec<u8>) {
         let (name, value) = pair.split_once('=').unwrap_or(("", ""));
         let secrecy = Secrecy::of(name, value);
         let is_subject = subjects.iter_mut().any(|subject| subject.take_if(|subject| *subject == name).is_some());
-        let is_rest = is_behind_secret && secrecy == Secrecy::None && !is_subject;
+        let is_rest = is_behind_secret && !is_subject;
         is_behind_secret |= secrecy == Secrecy::Text;
         if std::mem::replace(&mut is_hiding, is_rest) && is_rest {
             continue;
@@ -191,7 +180,7 @@ fn write_target(target: &str, line: &mut Vec<u8>) {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Secrecy {
     None,
-    /// The value is secret.
+    /// The value is secret, and contains no `&`.
     Token,
     /// The value is secret, and it may go on behind the next `&`.
     Text,
@@ -199,11 +188,13 @@ enum Secrecy {
 
 impl Secrecy {
     fn of(name: &str, value: &str) -> Self {
-        let name = decoded(name);
-        let is_among = |names: &[&str]| names.iter().any(|one| one.eq_ignore_ascii_case(name.trim()));
-        if is_among(TOKENS) {
+        let name = decoded(name).trim().to_ascii_lowercase();
+        if name.ends_with("token") || name == "code" {
             Self::Token
-        } else if is_among(SECRETS) || (is_among(&[CHECKER]) && is_secret_checker(value)) {
+        } else if TEXTS.contains(&&*name)
+            || (is_secret(&name) && !HARMLESS.contains(&&*name))
+            || (name == CHECKER && is_secret_checker(value))
+        {
             Self::Text
         } else {
             Self::None
@@ -281,10 +272,10 @@ mod tests {
     #[test]
     fn secrets_are_hidden_however_they_are_spelled() {
         assert_eq!(shown_target("/a?accessToken=abc&x=1"), "/a?accessToken=***&x=1");
-        assert_eq!(shown_target("/a?x=1&PASSWORD=abc&newPassword=d"), "/a?x=1&PASSWORD=***&newPassword=***");
+        assert_eq!(shown_target("/a?keyword=1&db.PASSWORD=abc"), "/a?keyword=1&db.PASSWORD=***");
         assert_eq!(shown_target("/a?access%54oken=abc&+password=x"), "/a?access%54oken=***&+password=***");
         assert_eq!(shown_target("/a?token=a=b"), "/a?token=***");
-        assert_eq!(shown_target("/a?tokens=1&token&password="), "/a?tokens=1&token&password=");
+        assert_eq!(shown_target("/a?key=1&token&password="), "/a?key=1&token&password=");
         let checker = "/c?healthChecker=%7B%22type%22:%22MYSQL%22,%22p%77d%22:%22geheim%22%7D";
         assert_eq!(shown_target(checker), "/c?healthChecker=***");
         assert_eq!(shown_target(r"/c?healthChecker={%22p\u0077d%22:%22geheim%22}"), "/c?healthChecker=***");
@@ -302,9 +293,9 @@ mod tests {
     fn the_rest_of_a_secret_behind_an_unescaped_ampersand_is_hidden() {
         for (sent, shown) in [
             ("content=jdbc:h?a=1&key=geheim&geheim&dataId=x&group=G", "content=***&***&dataId=x&group=G"),
-            ("group=G&content=dubbo://h?a=1&group=geheim&pwd=geheim", "group=G&content=***&***&pwd=***"),
+            ("group=G&content=dubbo://h?a=1&group=geheim&pwd=geheim", "group=G&content=***&***"),
             ("content=&geheim", "content=&***"),
-            ("configDetail=a&geheim&accessToken=a&geheim", "configDetail=***&***&accessToken=***&***"),
+            ("configDetail=a&geheim&accessToken=a&geheim", "configDetail=***&***"),
             ("username=u&password=a&geheim", "username=u&password=***&***"),
             ("healthChecker={%22path%22:%22/?a&geheim%22}&serviceName=s", "healthChecker=***&***&serviceName=s"),
         ] {

@@ -9,12 +9,13 @@ use serde_json::Value;
 
 use crate::cli::drill::flags::WatchFlags;
 use crate::cli::endpoint::encoded;
-use crate::cli::loadgen::report::secrets::{HIDDEN, is_secret, without_secrets};
+use crate::cli::loadgen::report::secrets::{HIDDEN, without_secrets};
 use crate::cli::namespaces::Namespaces;
 use crate::cli::reader::catalog::{self, Summary};
 use crate::cli::reader::{Found, Generation, Reader, member, text};
 use crate::error::{Error, Result};
 use crate::model::address::{canonical, with_port};
+use crate::model::secret::is_secret;
 use crate::model::{DEFAULT_NAMESPACE, GROUP_SEPARATOR};
 
 /// What is noted of one instance.

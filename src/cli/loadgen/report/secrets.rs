@@ -7,10 +7,10 @@ use std::sync::LazyLock;
 
 use regex::bytes::{Captures, Regex};
 
+use crate::model::secret::WORDS;
+
 /// What a report shows in place of a secret.
 pub(crate) const HIDDEN: &str = "***";
-/// The name of a secret contains one of these words. `identity` is part of the secret that Nacos nodes share.
-const WORDS: [&str; 8] = ["pass", "pwd", "secret", "token", "key", "credential", "identity", "authorization"];
 /// One word of a shell command, with its quoted parts and substitutions.
 const VALUE: &str = r#"(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|`[^`]*`|\\.|[;&|]*[^\s'";&|])+"#;
 
@@ -37,12 +37,6 @@ static SECRET: LazyLock<Option<Regex>> = LazyLock::new(|| {
     ];
     Regex::new(&format!("(?is-u){}", forms.join("|"))).ok()
 });
-
-/// Returns whether a value with this name is probably a password or a key.
-pub(crate) fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    WORDS.iter().any(|word| name.contains(word))
-}
 
 /// Returns a shell command or a URL with `***` in place of its passwords and keys.
 pub(crate) fn without_secrets(text: &str) -> String {
