@@ -33,7 +33,9 @@ impl Console {
     /// Collects the data that the web console shows. The node has just been started with `config`, so there are no
     /// samples for the charts yet.
     pub fn new(restart: Restart, events: Arc<Events>, store: Arc<StoreStats>, config: &Config) -> Self {
-        Self::with_state(restart, events, store, NodeState::new(config, AddedSettings::of(config).ok().as_ref()))
+        let added =
+            AddedSettings::of(config).inspect_err(|error| tracing::error!(%error, "some settings are not used"));
+        Self::with_state(restart, events, store, NodeState::new(config, added.ok().as_ref()))
     }
 
     pub(crate) fn with_state(

@@ -194,7 +194,7 @@ fn scheme(config: &Config) -> &'static str {
     if config.tls.certificate.is_some() { "https" } else { "http" }
 }
 
-fn announce(listener: &TcpListener, app: &App, config: &Config) {
+fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!("this is nacre {}", release::description());
     tracing::info!(

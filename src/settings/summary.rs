@@ -1,15 +1,17 @@
 //! Says in a few words what a configuration amounts to, for `--check-config` and for the start.
 
-use super::AddedSettings;
-use super::{Config, Member, MemberTlsSettings, NamedBy};
+use super::{Config, Member, NamedBy, Parsed};
 
 impl Config {
     /// Returns one line each about the members, the logins and TLS.
     pub fn summary(&self) -> [String; 3] {
+        let parsed = Parsed::new(self.clone());
+        let say =
+            |words: fn(&Parsed) -> String| parsed.as_ref().map_or_else(|error| format!("unknown: {error}"), words);
         [
             format!("members: {}", self.members_in_words()),
-            format!("logins: {}", self.logins_in_words()),
-            format!("TLS: {}", self.tls_in_words()),
+            format!("logins: {}", say(|parsed| parsed.logins_in_words().to_owned())),
+            format!("TLS: {}", say(Parsed::tls_in_words)),
         ]
     }
 
@@ -25,10 +27,12 @@ impl Config {
             }
         }
     }
+}
 
+impl Parsed {
     /// Says who needs a login.
     pub(crate) fn logins_in_words(&self) -> &'static str {
-        match AddedSettings::of(self).map_or((false, false), |added| (added.guards.console, added.guards.admin)) {
+        match (self.added.guards.console, self.added.guards.admin) {
             _ if self.auth.enabled => "on",
             (true, true) => "only for the console and the API for administration, not for applications",
             (true, false) => "only for the console, not for any API",
@@ -41,11 +45,9 @@ impl Config {
     pub(crate) fn tls_in_words(&self) -> String {
         let word = |is_required| if is_required { "required" } else { "optional" };
         let clients = if self.tls.certificate.is_some() { word(self.tls.is_required) } else { "off" };
-        match MemberTlsSettings::of(self) {
-            Ok(members) if !members.trusted.is_empty() => {
-                format!("{clients}, and {} between members", word(members.is_required))
-            }
-            _ => clients.to_owned(),
+        if self.member_tls.trusted.is_empty() {
+            return clients.to_owned();
         }
+        format!("{clients}, and {} between members", word(self.member_tls.is_required))
     }
 }
