@@ -166,6 +166,13 @@ struct Request {
     author: Author,
 }
 
+impl Request {
+    /// Creates a request that is not from the Raft log, has no author, and for which nobody waits.
+    fn new(command: Command, stamp: Stamp) -> Self {
+        Self { command, stamp, waiter: None, agreed: None, author: None }
+    }
+}
+
 enum Message {
     /// The request is in a box, because the queue takes the memory for all its places at the start.
     Request(Box<Request>),
@@ -253,13 +260,7 @@ impl Commit {
         if self.interceptor.get().is_some_and(|takes| takes(&command)) {
             return Ok(());
         }
-        self.send(Request {
-            command,
-            stamp: self.time.stamp(),
-            waiter: None,
-            agreed: None,
-            author: self.author.clone(),
-        })
+        self.send(Request { author: self.author.clone(), ..Request::new(command, self.time.stamp()) })
     }
 
     /// Carries out a command from the Raft log, which must succeed on every node. This method returns as soon as the
@@ -282,8 +283,8 @@ impl Commit {
         position: Arc<str>,
     ) -> Result<impl Future<Output = Result<Outcome>> + Send + use<>> {
         let (waiter, answer) = Waiter::new();
-        let (waiter, stamp, author) = (Some(waiter), Stamp::default(), self.author.clone());
-        let mut request = Box::new(Request { command, stamp, waiter, agreed: Some(position), author });
+        let request = Request { agreed: Some(position), ..Request::new(command, Stamp::default()) };
+        let mut request = Box::new(Request { waiter: Some(waiter), author: self.author.clone(), ..request });
         loop {
             match self.queue.try_send(Message::Request(request)) {
                 Ok(()) => break,
@@ -383,7 +384,7 @@ pub fn start(
     listeners: Vec<Listener>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    start_feeding(registry, clock, (options, Ephemeral::Restore), (listeners, None), progress)
+    start_feeding(registry, clock, options, Ephemeral::Restore, listeners, None, progress)
         .inspect(|started| started.commit.end_downtime())
 }
 
@@ -392,8 +393,10 @@ pub fn start(
 pub(crate) fn start_feeding(
     registry: Arc<Registry>,
     clock: AwakeClock,
-    (options, ephemeral): (Options, Ephemeral),
-    (listeners, feed): (Vec<Listener>, Option<Arc<Feed>>),
+    options: Options,
+    ephemeral: Ephemeral,
+    listeners: Vec<Listener>,
+    feed: Option<Arc<Feed>>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     let restore::Restored { store, report: restored, failure, time, notes } =
@@ -401,7 +404,8 @@ pub(crate) fn start_feeding(
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
     let status = Arc::new(Status::default());
-    let (stats, budget) = (store.stats(), store.budget().clone());
+    let stats = store.stats();
+    let budget = store.budget().clone();
     let last_ending = store.last_ending();
     let mut committer = Committer {
         registry,
@@ -528,7 +532,7 @@ impl Committer {
             let resolved = resolve::resolve(visible, &request.command, request.stamp, self.clock.now_ms());
             self.status.count_taken();
             let follower = stamp::follower(&request, &self.time);
-            batch.push_following(*request, resolved, follower, &self.registry);
+            batch.push(*request, resolved, follower, &self.registry);
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),

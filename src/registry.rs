@@ -343,7 +343,7 @@ impl Registry {
     /// ago the client last gave a sign of life. This also works for an instance that was removed or has expired lately.
     pub fn known(&self, key: &InstanceKey, now: Now) -> Option<Fact> {
         let found = self.look_up(key);
-        if let (Some(service), Some(slot)) = (&found.service, &found.slot) {
+        if let Lookup { service: Some(service), slot: Some(slot) } = &found {
             return Some(self.copy_for_peers(service, slot, now));
         }
         let instance = self.unlisted.get(key)?;

@@ -94,7 +94,8 @@ mod tests {
     #[test]
     fn each_caller_gets_its_own_outcome_wherever_it_waits() {
         take_outcomes_together();
-        let (one, other) = (runtime(), runtime());
+        let one = runtime();
+        let other = runtime();
         let [first, second] = [&one, &other].map(|runtime| Some(runtime.handle()));
         for homes in [&[first][..], &[None, None], &[first, first, second, None, first]] {
             for (at, answer) in (0..).zip(delivered(homes)) {

@@ -107,7 +107,9 @@ fn apply_row(
         unlisted = instance.connected_client().map(|_| Change::Unlisted(key.clone()));
     }
     let change = registry.apply_found(row, found, beat_ms, renew).or(unlisted)?.because_of(cause);
-    if let (Change::Put { slot, .. }, Source::Peer { heard_ms }) = (&change, source) {
+    if let Change::Put { slot, .. } = &change
+        && let Source::Peer { heard_ms } = source
+    {
         slot.hear(heard_ms);
     }
     if let Change::Put { service, .. } | Change::Settings { service, .. } = &change

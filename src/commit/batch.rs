@@ -144,13 +144,8 @@ impl Batch {
     }
 
     /// Adds a command to the batch. `resolved` holds the steps that carry out the command, or an error if it is not
-    /// possible.
-    pub(super) fn push(&mut self, request: Request, resolved: Result<Resolved>, registry: &Registry) {
-        self.push_following(request, resolved, None, registry);
-    }
-
-    /// Like [`push`](Self::push), for a request that may be a [follower](super::stamp::follower).
-    pub(super) fn push_following(
+    /// possible. The request may be a [follower](super::stamp::follower).
+    pub(super) fn push(
         &mut self,
         request: Request,
         resolved: Result<Resolved>,

@@ -50,7 +50,8 @@ fn overruling_us(own_us: u64) -> Option<u64> {
 
 /// Takes in what the system clocks of the answering peers show now, in Unix ms. The cluster has so many `members`.
 pub(crate) fn compare_clocks(peers_ms: &[u64], members: usize) {
-    let (own_us, at) = (wall_now_us(), Instant::now());
+    let own_us = wall_now_us();
+    let at = Instant::now();
     let peers_us: Vec<u64> = peers_ms.iter().map(|ms| ms.saturating_mul(1_000)).collect();
     let agreed = agreed_us(own_us, &peers_us, members).filter(|_| members > 1);
     let mut majority = MAJORITY.write();

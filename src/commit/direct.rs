@@ -25,37 +25,28 @@ pub struct Done {
 /// Carries out `command`. `now_ms` is the current time of the `AwakeClock`, the clock for heartbeats, and `stamp` is
 /// the time at which the client sent its request.
 pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u64) -> Done {
-    run(registry, Request { command, stamp, waiter: None, agreed: None, author: None }, now_ms, None)
+    run(registry, Request::new(command, stamp), now_ms, None)
 }
 
 /// Carries out `command` as an entry of the Raft log.
 #[doc(hidden)]
 pub fn carry_out_agreed(registry: &Registry, command: Command, now_ms: u64) -> Done {
-    let (stamp, agreed) = (Stamp::default(), Some("null".into()));
-    run(registry, Request { command, stamp, waiter: None, agreed, author: None }, now_ms, None)
+    run(registry, Request { agreed: Some("null".into()), ..Request::new(command, Stamp::default()) }, now_ms, None)
 }
 
 /// Carries out `command` while all clocks show `now_ms`, and tells the `feed`.
 #[cfg(test)]
 pub(crate) fn carry_out_into(feed: &super::feed::Feed, registry: &Registry, command: Command, now_ms: u64) -> Done {
     let stamp = Stamp { time_us: now_ms * 1_000, node: 1 };
-    run(
-        registry,
-        Request { command, stamp, waiter: None, agreed: None, author: None },
-        now_ms,
-        Some(feed.recorder_at(now_ms)),
-    )
+    run(registry, Request::new(command, stamp), now_ms, Some(feed.recorder_at(now_ms)))
 }
 
 fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Recorder<'_>>) -> Done {
     let visible = if request.agreed.is_some() { Visible::agreed(registry) } else { Visible::everything(registry) };
     let resolved = resolve::resolve(visible, &request.command, request.stamp, now_ms);
-    let outcome = match &resolved {
-        Ok(resolved) => resolved.outcome.clone(),
-        Err(error) => Err::<Outcome, Error>(error.clone()),
-    };
+    let outcome = resolved.as_ref().map_err(Error::clone).and_then(|resolved| resolved.outcome.clone());
     let mut batch = Batch::default();
-    batch.push(request, resolved, registry);
+    batch.push(request, resolved, None, registry);
     let rows = batch.rows().cloned().collect();
     let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), recorder).changes;
     Done { rows, changes, outcome }

@@ -185,7 +185,8 @@ impl Feed {
 impl State {
     fn refill(&mut self, now_ms: u64) {
         let passed_ms = now_ms.saturating_sub(self.budget_ms).min(u32::MAX.into()) as i64;
-        (self.used, self.budget_ms) = ((self.used - passed_ms * PER_MS).max(0), now_ms);
+        self.used = (self.used - passed_ms * PER_MS).max(0);
+        self.budget_ms = now_ms;
     }
 
     fn interrupt(&mut self, from_ms: u64, cause: Why) {
@@ -263,7 +264,8 @@ impl Recorder<'_> {
             self.state.setbacks.note_settings(key, settings);
         }
         // In the Raft log, only its author tells the deletion of an empty service from the automatic removal.
-        if let (Row::Service(_, None), Some(service)) = (row, &service)
+        if let Row::Service(_, None) = row
+            && let Some(service) = &service
             && (deed.cause == Why::Request || deed.author.is_some())
         {
             self.state.setbacks.note_deletion(service);

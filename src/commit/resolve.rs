@@ -228,12 +228,12 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Deregister(key) => instance::deregister(registry, key),
         Command::Exchange { register, remove } => instance::exchange(visible, register, remove, stamp),
         Command::Replace(key, Instance { weight, enabled, metadata, .. }, _) if registry.is_connected(key) => {
-            let (weight, enabled, metadata) = (Some(*weight), Some(*enabled), Some(metadata.clone()));
-            connected::patch(registry, key, &Patch { weight, enabled, metadata, ..Patch::default() }, stamp)
+            let patch = Patch { weight: Some(*weight), enabled: Some(*enabled), ..Patch::default() };
+            connected::patch(registry, key, &Patch { metadata: Some(metadata.clone()), ..patch }, stamp)
         }
         Command::Replace(key, instance, text) => instance::replace(visible, key, instance.clone(), text),
-        Command::Patch(address, patch) => instance::patch(visible, (address, patch), Keys::Replaced, stamp),
-        Command::Amend(address, patch) => instance::patch(visible, (address, patch), Keys::Kept, stamp),
+        Command::Patch(address, patch) => instance::patch(visible, address, patch, Keys::Replaced, stamp),
+        Command::Amend(address, patch) => instance::patch(visible, address, patch, Keys::Kept, stamp),
         Command::ChangeMetadata(service, scope, change) => {
             instance::change_metadata(visible, service, scope, change, stamp)
         }
@@ -250,7 +250,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Override(key, patch) => connected::patch(registry, key, patch, stamp),
         Command::ResetOverride(key) => connected::edit(registry, key, |parts| parts.reset(stamp)),
         Command::PutBack(key, sent, seen) => {
-            connected::put_back(registry, (key, &instance::with_id(visible, key, sent.clone())), *seen, (stamp, now_ms))
+            connected::put_back(registry, key, &instance::with_id(visible, key, sent.clone()), *seen, stamp, now_ms)
         }
         Command::Bury(key, seen) => Ok(connected::bury(registry, key, *seen)),
         Command::Withdraw(keys) => instance::withdraw(registry, keys),

@@ -38,7 +38,7 @@ fn announced(instance: Instance) -> Command {
 }
 
 fn request(command: Command, time_us: u64) -> Request {
-    Request { command, stamp: Stamp { time_us, node: 1 }, waiter: None, agreed: None, author: None }
+    Request::new(command, Stamp { time_us, node: 1 })
 }
 
 /// A committer that runs in a temporary folder. The test fails unless it stops cleanly when this value is dropped.
@@ -305,7 +305,8 @@ fn results_of_checks_are_always_reported() {
 #[test]
 fn some_commands_without_changes_are_reported_to_subscribers() {
     let world = World::new(Durability::Synced);
-    let (known, unknown) = (key("g@@told", "1.1.1.1"), key("g@@told", "1.1.1.2"));
+    let known = key("g@@told", "1.1.1.1");
+    let unknown = key("g@@told", "1.1.1.2");
     world.run(register(known.clone())).unwrap();
     let cluster = ClusterKey { service: known.service.clone(), name: known.cluster.clone() };
     let settings = ClusterSettings { checker: HealthChecker::None, ..ClusterSettings::default() };
@@ -432,8 +433,10 @@ fn a_change_is_not_acknowledged_before_the_listeners_know_it() {
 
 #[test]
 fn the_committer_shows_progress_until_it_hangs() {
-    let (stuck, free) = (Arc::new(parking_lot::Mutex::new(())), Arc::new(AtomicUsize::new(0)));
-    let (waits_for, seen) = (stuck.clone(), free.clone());
+    let stuck = Arc::new(parking_lot::Mutex::new(()));
+    let free = Arc::new(AtomicUsize::new(0));
+    let waits_for = stuck.clone();
+    let seen = free.clone();
     let listener: Listener = Box::new(move |_| {
         seen.fetch_add(1, Ordering::SeqCst);
         drop(waits_for.lock());
@@ -484,7 +487,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
         retry: None,
         compaction: None,
     };
-    committer.mend(upkeep::RETRY_PAUSE.0);
+    committer.mend(upkeep::MIN_RETRY_PAUSE);
     assert!(committer.status.turns() >= 500, "{}", committer.status.turns());
     committer.store.close(500, 1).unwrap();
 }

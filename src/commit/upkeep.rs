@@ -11,13 +11,13 @@ use crate::store::budget::{Bound, Live, strain};
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
-/// Replaces [`HOUSEKEEPING`] until the disk has been measured once, because the journal can't begin before that.
-const FIRST_SURVEY_PAUSE: Duration = Duration::from_millis(1);
-/// The pause between two steps of a compaction, and the same while publications wait for its end.
-const COMPACTION_PAUSE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(1));
-/// If the store on disk has failed, the node tries to write all data to a new store. These are the shortest and the
-/// longest pause between two attempts.
-pub(super) const RETRY_PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
+/// Replaces [`HOUSEKEEPING`] while writes wait for a compaction, or the journal for the first measurement of the disk.
+const URGENT_PAUSE: Duration = Duration::from_millis(1);
+/// The pause between two steps of a compaction.
+const COMPACTION_PAUSE: Duration = Duration::from_millis(10);
+/// The pause between two attempts to replace a broken store grows from the first of these to the second.
+pub(super) const MIN_RETRY_PAUSE: Duration = Duration::from_millis(200);
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// The records of departed instances may take this part of the live data that the disk can carry. It is less than the
 /// room that instances always have, so they never keep a new one out.
 const DEPARTED_PART: u64 = 10;
@@ -33,9 +33,9 @@ impl Committer {
 
     fn pause(&self) -> Duration {
         match self.store.is_compacting() {
-            true if self.store.budget().strain(Bound::Data) >= strain::WAIT => COMPACTION_PAUSE.1,
-            true => COMPACTION_PAUSE.0,
-            false if self.store.budget().awaits_first_survey() => FIRST_SURVEY_PAUSE,
+            true if self.store.budget().strain(Bound::Data) >= strain::WAIT => URGENT_PAUSE,
+            true => COMPACTION_PAUSE,
+            false if self.store.budget().awaits_first_survey() => URGENT_PAUSE,
             false => HOUSEKEEPING,
         }
     }
@@ -46,7 +46,7 @@ impl Committer {
         self.status.set_failure(Some(&reason));
         self.status.count_failure();
         self.compaction = None;
-        self.retry = Some((Instant::now() + RETRY_PAUSE.0, RETRY_PAUSE.0));
+        self.retry = Some((Instant::now() + MIN_RETRY_PAUSE, MIN_RETRY_PAUSE));
     }
 
     /// Does what is due. If further writes would take the room that a running compaction needs, it is finished first.
@@ -56,7 +56,7 @@ impl Committer {
             && self.retry.is_none()
             && self.store.budget().survey().is_some_and(|survey| !survey.can_compact())
         {
-            std::thread::sleep(COMPACTION_PAUSE.1);
+            std::thread::sleep(URGENT_PAUSE);
             self.status.count_turn();
             self.take_step(Instant::now());
         }
@@ -102,7 +102,7 @@ impl Committer {
             Err(error) => {
                 tracing::warn!(%error, "the failed store could not be replaced yet");
                 self.status.set_failure(Some(&error.with_advice()));
-                let pause = (pause * 2).min(RETRY_PAUSE.1);
+                let pause = (pause * 2).min(MAX_RETRY_PAUSE);
                 self.retry = Some((Instant::now() + pause, pause));
             }
         }
@@ -130,11 +130,13 @@ impl Committer {
         if !self.store.is_check_due() {
             return false;
         }
-        let (registry, usage) = (self.registry.clone(), self.registry.configurations().usage());
+        let registry = self.registry.clone();
+        let usage = self.registry.configurations().usage();
         if let Some(limits) = self.store.budget().limits() {
             registry.unlisted().limit_disk(usize::try_from(limits.planned / DEPARTED_PART).unwrap_or(usize::MAX));
         }
-        let (rows, others) = (registry.row_count() as u64, registry.other_row_count() as u64);
+        let rows = registry.row_count() as u64;
+        let others = registry.other_row_count() as u64;
         let live = Live { texts: usage.text_bytes() as u64, history: usage.history_bytes as u64, others: 0 };
         let walk = move |each: &mut dyn FnMut(Row)| registry.other_rows().for_each(each);
         self.store.estimate_live(live, others, walk) && self.store.is_compaction_due(|| rows)

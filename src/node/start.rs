@@ -123,10 +123,19 @@ impl Parts {
             peers: PendingChanges::default(),
         };
         let feed = Arc::new(Feed::default());
-        let options = (commit_options(config, &members), restore::ephemeral(config, start)?);
+        let options = commit_options(config, &members);
+        let ephemeral = restore::ephemeral(config, start)?;
         restore::check_folder(config)?;
-        let listeners = (audience.listeners(config), Some(feed.clone()));
-        let started = commit::start_feeding(registry.clone(), clock.clone(), options, listeners, &progress)?;
+        let listeners = audience.listeners(config);
+        let started = commit::start_feeding(
+            registry.clone(),
+            clock.clone(),
+            options,
+            ephemeral,
+            listeners,
+            Some(feed.clone()),
+            &progress,
+        )?;
         drop(progress);
         let journal = restore::start_journal(config, &registry, &started, feed);
         self.committer = Some((started.commit.clone(), started.thread));

@@ -250,7 +250,8 @@ impl Configurations {
     }
 
     pub(super) fn row_count(&self) -> usize {
-        let (usage, tables) = (self.usage(), self.0.read());
+        let usage = self.usage();
+        let tables = self.0.read();
         let notes = tables.doubt_us.iter().count() + tables.change_sets.len();
         usage.current + usage.betas + usage.variants + usage.revisions + tables.texts.piece_count() + notes
     }
@@ -363,7 +364,8 @@ impl Tables {
         let old = self.edit(&key, |entry| std::mem::replace(&mut entry.current, new.clone()));
         let [old, new] = [&old, &new].map(|one| one.as_ref().map(|one| &one.content));
         self.count(&key, Pointer::Readable, old, new);
-        let (gone, come) = (usize::from(old.is_some()), usize::from(new.is_some()));
+        let gone = usize::from(old.is_some());
+        let come = usize::from(new.is_some());
         match self.counts.remove_entry(key.namespace()).unwrap_or_else(|| (key.namespace().into(), 0)) {
             (_, count) if count + come == gone => {}
             (namespace, count) => drop(self.counts.insert(namespace, count + come - gone)),

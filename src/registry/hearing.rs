@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn any_number_of_pauses_add_just_their_lengths() {
-        let (hearing, mut heard_ms) = (Hearing::default(), 1_000_000);
+        let hearing = Hearing::default();
+        let mut heard_ms = 1_000_000;
         for count in 1..=200 {
             hearing.note_pause(1_000, 1_000_000 + count * 50);
             heard_ms -= 1_000;

@@ -198,7 +198,8 @@ impl Registry {
     /// Returns the numbers of the peers that claim an address.
     #[doc(hidden)]
     pub fn claimants(&self, key: &InstanceKey) -> Vec<u32> {
-        let (named, hash) = (self.find(key).and_then(|slot| slot.with(member_of)), digest::of_key(key));
+        let named = self.find(key).and_then(|slot| slot.with(member_of));
+        let hash = digest::of_key(key);
         let peers = self.leases.peers.read();
         let claims = |number, peer: &Peer| peer.may_claim() && (named == Some(number) || peer.shared.contains(&hash));
         peers.iter().filter(|(number, peer)| claims(**number, peer)).map(|(number, _)| *number).collect()

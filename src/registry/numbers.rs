@@ -15,7 +15,8 @@ pub(super) struct Numbers(Option<Box<(Runs, Runs)>>);
 impl Numbers {
     /// Notes that an instance has changed from `before` to `after`. `None` stands for a missing instance.
     pub(super) fn note(&mut self, ephemeral: bool, before: Option<&Instance>, after: Option<&Instance>) {
-        let (before, after) = (before.and_then(Instance::number_id), after.and_then(Instance::number_id));
+        let before = before.and_then(Instance::number_id);
+        let after = after.and_then(Instance::number_id);
         if before == after {
             return;
         }
@@ -83,7 +84,8 @@ mod tests {
     proptest! {
         #[test]
         fn the_free_number_is_the_one_that_a_search_finds(changes in vec((0..12_usize, option::of(0..8_u64)), 0..60)) {
-            let (mut numbers, mut ids) = (Numbers::default(), [None; 12]);
+            let mut numbers = Numbers::default();
+            let mut ids = [None; 12];
             for (place, id) in changes {
                 let before = std::mem::replace(&mut ids[place], id);
                 numbers.note(true, instance(before).as_ref(), instance(id).as_ref());

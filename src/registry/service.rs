@@ -245,8 +245,9 @@ impl Service {
     /// Counts clusters and instances. This looks at every instance.
     pub fn counts(&self) -> Counts {
         let state = self.state.read();
-        let (clusters, instances) = (state.clusters.len(), state.slots.len());
-        let mut counts = Counts { clusters, instances, healthy: 0, enabled: 0, serving: 0, changed_ms: 0 };
+        let clusters = state.clusters.len();
+        let mut counts =
+            Counts { clusters, instances: state.slots.len(), healthy: 0, enabled: 0, serving: 0, changed_ms: 0 };
         for slot in &state.slots {
             slot.with(|instance| {
                 counts.healthy += usize::from(instance.healthy);

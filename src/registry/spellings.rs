@@ -38,7 +38,8 @@ impl Registry {
 
     /// Returns the keys other than `key` under which the same instance may be known.
     fn other_spellings(&self, key: &InstanceKey) -> Vec<InstanceKey> {
-        let (ip, spellings) = (canonical(&key.ip), self.spellings.0.read());
+        let ip = canonical(&key.ip);
+        let spellings = self.spellings.0.read();
         if spellings.is_empty() && *ip == *key.ip {
             return Vec::new();
         }
@@ -59,7 +60,8 @@ impl Registry {
     /// expired. It may also be of the other kind, because many requests don't say whether theirs is ephemeral.
     pub(crate) fn key_for_change(&self, key: InstanceKey) -> InstanceKey {
         let of_other_kind = InstanceKey { ephemeral: !key.ephemeral, ..key.clone() };
-        let (same, other) = (self.other_spellings(&key), self.other_spellings(&of_other_kind));
+        let same = self.other_spellings(&key);
+        let other = self.other_spellings(&of_other_kind);
         if same.is_empty() && other.is_empty() {
             return key;
         }
@@ -94,7 +96,8 @@ mod tests {
 
     #[test]
     fn stored_instances_with_one_address_stay_apart() {
-        let (registry, keys) = (Registry::default(), ["::1", "[::1]", "0::1"].map(key_at));
+        let registry = Registry::default();
+        let keys = ["::1", "[::1]", "0::1"].map(key_at);
         for key in &keys {
             registry.apply(Row::Instance(key.clone(), Some(Arc::default())), 1, true);
         }

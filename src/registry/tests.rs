@@ -210,7 +210,8 @@ fn digest_of(service: &Service) -> u64 {
 
 #[test]
 fn the_digest_of_a_service_follows_every_change_and_forgets_the_way() {
-    let (registry, other) = (Registry::default(), Registry::default());
+    let registry = Registry::default();
+    let other = Registry::default();
     let keys = ["1", "2", "3"].map(|ip| key("A", ip, ip != "3"));
     let instance = |weight, healthy, time_us| {
         let version = Version::new(Stamp { time_us, node: 1 });
@@ -248,7 +249,8 @@ fn the_digest_of_a_service_follows_every_change_and_forgets_the_way() {
 #[test]
 fn a_namespace_goes_with_its_last_service() {
     let registry = Registry::default();
-    let (first, last) = (ServiceKey::new("ns", "g@@first"), ServiceKey::new("ns", "g@@last"));
+    let first = ServiceKey::new("ns", "g@@first");
+    let last = ServiceKey::new("ns", "g@@last");
     registry.ensure_service(&first);
     registry.ensure_service(&last);
     registry.apply(Row::Service(first, None), 1, false);
@@ -311,7 +313,8 @@ fn any_timeout_that_a_client_asks_for_can_be_counted_with() {
     let registry = Registry::default();
     let instance = with_metadata(&[("preserved.heart.beat.timeout", &u64::MAX.to_string())]);
     registry.apply(Row::Instance(first(), Some(Arc::new(instance))), 1, false);
-    let (service, slot) = (registry.find_service(&first().service).unwrap(), registry.find(&first()).unwrap());
+    let service = registry.find_service(&first().service).unwrap();
+    let slot = registry.find(&first()).unwrap();
     service.note_equal(120_000, &HashMap::new());
     slot.touch(0);
     assert_eq!(service.heard_ms(&slot), 0);

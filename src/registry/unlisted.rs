@@ -139,10 +139,12 @@ impl Unlisted {
     /// the meantime.
     pub fn overdue(&self, now_ms: u64, max: usize) -> Vec<(InstanceKey, Version)> {
         let state = self.state.read();
-        let (mut bytes, mut overdue) = (state.bytes, Vec::new());
-        let (count, max_disk_bytes) = (state.queues.iter().map(Queue::len).sum::<usize>(), state.max_disk_bytes);
+        let mut bytes = state.bytes;
+        let mut overdue = Vec::new();
+        let count: usize = state.queues.iter().map(Queue::len).sum();
         let fits = |bytes: usize, count: usize| {
-            bytes <= MAX_BYTES && max_disk_bytes.is_none_or(|max| bytes - count * (RECORD_BYTES - ROW_BYTES) <= max)
+            bytes <= MAX_BYTES
+                && state.max_disk_bytes.is_none_or(|max| bytes - count * (RECORD_BYTES - ROW_BYTES) <= max)
         };
         for (queue, keep_ms) in state.queues.iter().zip([PASSING_MS, KEEP_MS, KEEP_MS]) {
             for (since_ms, key) in queue {
@@ -305,7 +307,8 @@ mod tests {
     #[test]
     fn steady_departures_take_no_more_memory_after_five_minutes() {
         for (is_member, services, most) in [(false, 10, 12_210), (false, u64::MAX, 56_000), (true, 10, 56_000)] {
-            let (unlisted, ended) = (Unlisted::default(), ended());
+            let unlisted = Unlisted::default();
+            let ended = ended();
             unlisted.is_kept.store(is_member, Ordering::Relaxed);
             let mut counts = Vec::new();
             for second in 0..360 {

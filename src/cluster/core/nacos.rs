@@ -55,9 +55,9 @@ const PUSHED_AHEAD_MS: u64 = 120_000;
 /// heartbeat times in the answer are therefore set this far into the future. After half of this time, this node sends
 /// the list again with later times.
 const FETCHED_AHEAD_MS: u64 = 50_000;
-/// This node regularly reports the health of its instances to Nacos nodes. The first value is the time from the start
-/// to the first report, and the second one is the interval after that (`spec/members.md` 6).
-const STATUS_MS: (u64, u64) = (60_000, 5_000);
+/// This node reports the health of its instances to Nacos nodes at this interval (`spec/members.md` 6).
+const STATUS_MS: u64 = 5_000;
+const FIRST_STATUS_MS: u64 = 60_000;
 /// When a message to a Nacos node contains this number of instances in total, no further service is added to it. The
 /// instances of one service are never split.
 const MAX_FETCHED: usize = 200_000;
@@ -94,8 +94,8 @@ pub(super) struct Nacos {
 
 impl Nacos {
     pub(super) fn new(now: Now) -> Self {
-        let (refresh_ms, status_ms) = (now.awake_ms + REFRESH_MS, now.awake_ms + STATUS_MS.0);
-        Self { verify_ms: now.awake_ms, refresh_ms, status_ms, healthy: Vec::new() }
+        let status_ms = now.awake_ms + FIRST_STATUS_MS;
+        Self { verify_ms: now.awake_ms, refresh_ms: now.awake_ms + REFRESH_MS, status_ms, healthy: Vec::new() }
     }
 }
 
@@ -177,12 +177,12 @@ impl Core {
             self.nacos.verify_ms = now.awake_ms + self.settings.verify_ms;
             let sums: Vec<_> = self.own_services().iter().map(|s| (s.key().clone(), Some(checksum(s)))).collect();
             for to in nodes.iter().filter(|_| !sums.is_empty()) {
-                let (source, sums) = (self.ownership.own().clone(), sums.clone());
-                self.call_nacos(to, NacosRequest::Checksums { source, sums }, Purpose::Ignore);
+                let request = NacosRequest::Checksums { source: self.ownership.own().clone(), sums: sums.clone() };
+                self.call_nacos(to, request, Purpose::Ignore);
             }
         }
         if now.awake_ms >= self.nacos.status_ms {
-            self.nacos.status_ms = now.awake_ms + STATUS_MS.1;
+            self.nacos.status_ms = now.awake_ms + STATUS_MS;
             self.send_health_checksums(&nodes);
         }
         nodes.iter().for_each(|to| self.push_lists(to, now));
@@ -283,8 +283,9 @@ impl Core {
             let own = services.iter().filter(|s| !s.is_empty() && self.ownership.is_owner(&s.key().name));
             let sums: Vec<_> = own.map(|service| (service.key().name.clone(), checksum_of(service))).collect();
             for to in nodes {
-                let (source, namespace, sums) = (self.ownership.own().clone(), namespace.name().clone(), sums.clone());
-                self.call_nacos(to, NacosRequest::Status { source, namespace, sums }, Purpose::Ignore);
+                let source = self.ownership.own().clone();
+                let request = NacosRequest::Status { source, namespace: namespace.name().clone(), sums: sums.clone() };
+                self.call_nacos(to, request, Purpose::Ignore);
             }
         }
     }

@@ -82,11 +82,11 @@ fn is_in(share: Share, service: &Service) -> bool {
 fn sums(services: &[Arc<Service>]) -> Vec<u64> {
     let mut sums = vec![0_u64; BUCKETS];
     for service in services {
-        let (number, digest) = (service.number(), service.digest());
+        let digest = service.digest();
         if digest != 0
-            && let Some(sum) = sums.get_mut(bucket(number))
+            && let Some(sum) = sums.get_mut(bucket(service.number()))
         {
-            *sum = sum.wrapping_add(digest::of_pair(number, digest));
+            *sum = sum.wrapping_add(digest::of_pair(service.number(), digest));
         }
     }
     sums
@@ -165,7 +165,8 @@ impl Core {
         if share == Share::ALL {
             return None;
         }
-        let (mut late, is_quiet) = (Vec::new(), self.registry.is_quiet());
+        let mut late = Vec::new();
+        let is_quiet = self.registry.is_quiet();
         for service in services {
             service.any(|slot| {
                 let age_ms = now.age_ms(service.heard_ms(slot));
@@ -343,8 +344,11 @@ impl Core {
     /// names the instances that this node wants from the member.
     pub(super) fn answer_digests(&mut self, from: &str, services: &[(u64, Vec<InstanceDigest>)], now: Now) -> Answer {
         let keys = self.find_services(services.iter().map(|(number, _)| *number));
-        let (mut done, mut bytes) = (0, 0);
-        let (mut instances, mut wanted, mut unconfirmed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut done = 0;
+        let mut bytes = 0;
+        let mut instances = Vec::new();
+        let mut wanted = Vec::new();
+        let mut unconfirmed = Vec::new();
         for (number, digests) in services {
             let mut theirs: HashMap<u64, &InstanceDigest> =
                 digests.iter().map(|digest| (digest.address, digest)).collect();
@@ -388,7 +392,9 @@ impl Core {
     /// Updates the time of a client's last heartbeat, if a peer knows of a later heartbeat than this node. The caller
     /// has checked that both nodes have the same version of the instance.
     fn note_beat(&self, key: &InstanceKey, theirs: &InstanceDigest, now: Now) {
-        if let (Some(age_ms), Some(slot)) = (theirs.age_ms, self.registry.find(key)) {
+        if let Some(age_ms) = theirs.age_ms
+            && let Some(slot) = self.registry.find(key)
+        {
             slot.hear(now.awake_before(age_ms));
         }
     }

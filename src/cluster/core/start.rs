@@ -61,7 +61,8 @@ impl Start {
             self.loaded_from = Some(address.clone());
         }
         tracing::info!(member = &**address, "this node and a member now have the same data");
-        (self.has_data, self.is_over) = (true, true);
+        self.has_data = true;
+        self.is_over = true;
     }
 }
 
@@ -106,7 +107,8 @@ impl Core {
         };
         if self.peers.values().all(has_nothing) {
             tracing::info!(has_data = self.start.has_data, "no other member has more data than this node");
-            (self.start.has_data, self.start.is_over) = (true, true);
+            self.start.has_data = true;
+            self.start.is_over = true;
         }
     }
 }

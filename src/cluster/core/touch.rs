@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn only_silent_peers_cut_a_member_off() {
-        let (up, absent) = (Touch::default(), Touch { owes_since_ms: None, is_absent: true });
+        let up = Touch::default();
+        let absent = Touch { owes_since_ms: None, is_absent: true };
         let [silent, asked] = [1_000, 4_900].map(|ms| Touch { owes_since_ms: Some(ms), is_absent: false });
         let is_cut = |peers: &[Touch]| cut(peers, 5_000).is_some();
         assert!(is_cut(&[silent]) && is_cut(&[silent, absent]) && is_cut(&[silent, silent, silent, up]));

@@ -95,7 +95,8 @@ fn apply(
     by: &Signature,
     terms: &Terms,
 ) -> Result<Resolved> {
-    let (table, settings) = (registry.configurations(), registry.settings());
+    let table = registry.configurations();
+    let settings = registry.settings();
     let outdated = terms.guards.iter().filter(|(key, seen)| table.version(key) != *seen);
     let outdated: Vec<Key> = outdated.map(|(key, _)| key.clone()).take(MAX_OUTDATED).collect();
     if !outdated.is_empty() {
@@ -106,7 +107,8 @@ fn apply(
     let act = Act { by, revision: Some(revision) };
     let (mut rows, taken) = publish(table, pieces, drafts, condition, act)?;
     rows.extend(terms.removals.iter().flat_map(|key| remove(table, key, act)));
-    let (set, mut outcome) = (describe(&rows, by, revision, terms), Outcome::Done);
+    let set = describe(&rows, by, revision, terms);
+    let mut outcome = Outcome::Done;
     if set.size() > 0 {
         let earlier = table.change_sets();
         let number = earlier.first().map_or(1, |(last, _)| last.saturating_add(1));
@@ -122,7 +124,10 @@ fn apply(
 
 /// Returns the change set that consists of `rows`.
 fn describe(rows: &[Row], by: &Signature, revision: u64, Terms { message, undoes, .. }: &Terms) -> ChangeSet {
-    let (mut namespaces, [mut created, mut updated, mut removed]) = (BTreeSet::new(), [0; 3]);
+    let mut namespaces = BTreeSet::new();
+    let mut created = 0;
+    let mut updated = 0;
+    let mut removed = 0;
     for row in rows {
         let Row::Configuration(RecordKey::History(key, _), Some(Record::History(entry))) = row else { continue };
         if entry.content.variant().is_some() {
@@ -135,8 +140,17 @@ fn describe(rows: &[Row], by: &Signature, revision: u64, Terms { message, undoes
             Operation::Remove => removed += 1,
         }
     }
-    let (by, message, namespaces) = (by.clone(), message.clone(), namespaces.into_iter().map(str::to_owned).collect());
-    ChangeSet { by, message, undoes: *undoes, namespaces, revision, created, updated, removed }
+    let namespaces = namespaces.into_iter().map(str::to_owned).collect();
+    ChangeSet {
+        by: by.clone(),
+        message: message.clone(),
+        undoes: *undoes,
+        namespaces,
+        revision,
+        created,
+        updated,
+        removed,
+    }
 }
 
 fn unless_aborted(rows: Vec<Row>, taken: Vec<Key>, condition: &Condition, outcome: Outcome) -> Result<Resolved> {
@@ -157,7 +171,9 @@ fn publish(
     for piece in missing(table, pieces) {
         carried.entry(piece.0).or_default().push(piece_row(piece));
     }
-    let (mut rows, mut taken, mut counts) = (Vec::new(), Vec::new(), HashMap::new());
+    let mut rows = Vec::new();
+    let mut taken = Vec::new();
+    let mut counts = HashMap::new();
     for draft in drafts {
         let old = table.text(&draft.key, draft.content.variant());
         if old.is_none() && draft.content.variant().is_some() && table.variants(&draft.key).len() >= MAX_VARIANTS {
@@ -173,7 +189,8 @@ fn publish(
             }
             (None, _) | (Some(_), Condition::Overwrite | Condition::Md5(_)) => {}
         }
-        let (content, text) = (content_of(table, draft, old.as_deref()), &draft.content.text);
+        let content = content_of(table, draft, old.as_deref());
+        let text = &draft.content.text;
         if act.revision.is_some() && table.has_intact(&draft.key, &content) {
             continue;
         }
@@ -241,7 +258,8 @@ fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition,
     if !table.is_complete(&variant.content.text) {
         return Err(Refusal::MissingPiece.about(""));
     }
-    let (old, own) = (table.current(key), variant.content.without_rule());
+    let old = table.current(key);
+    let own = variant.content.without_rule();
     // The key of an encrypted text is of no use for another one.
     let kept = old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| *name != detail::ENCRYPTED_KEY);
     let kind = old.as_ref().filter(|_| own.kind == Kind::Text).map_or(own.kind, |old| old.content.kind);

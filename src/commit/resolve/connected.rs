@@ -40,7 +40,8 @@ fn put_versioned(registry: &Registry, key: &InstanceKey, parts: Parts, heard_ms:
 /// Takes apart what a client has sent, and adds the override that is in force at its address.
 fn with_override(key: &InstanceKey, sent: &Instance, before: Option<&Instance>) -> Option<Parts> {
     let mut parts = Parts { is_silent: false, ..Parts::of(sent)? };
-    (parts.first.id, parts.first.healthy) = (sent.id.clone(), sent.healthy);
+    parts.first.id = sent.id.clone();
+    parts.first.healthy = sent.healthy;
     parts.over = before.map(Instance::bequest).unwrap_or_default();
     match before {
         Some(copy) if is_copy(copy) => keep_from_copy(key, &Parts::of(copy)?, &mut parts),
@@ -112,9 +113,11 @@ fn outlive_refused_end(registry: &Registry, key: &InstanceKey, parts: &mut Parts
 /// Puts a registration back, see [`Command::PutBack`](crate::model::command::Command::PutBack).
 pub(super) fn put_back(
     registry: &Registry,
-    (key, sent): (&InstanceKey, &Instance),
+    key: &InstanceKey,
+    sent: &Instance,
     seen: Option<Stamp>,
-    (stamp, now_ms): (Stamp, u64),
+    stamp: Stamp,
+    now_ms: u64,
 ) -> Result<Resolved> {
     let before = registry.fact(key);
     let is_unchanged = before.as_ref().map(|before| before.version.stamp) == seen;
@@ -166,10 +169,10 @@ pub(super) fn bury(registry: &Registry, key: &InstanceKey, seen: Stamp) -> Resol
 
 /// Lets `change` work on the override of an instance.
 pub(super) fn edit(registry: &Registry, key: &InstanceKey, change: impl FnOnce(&mut Parts)) -> Result<Resolved> {
-    let (has_layers, unknown) = (registry.has_layers(), || Refusal::UnknownInstance.about(""));
+    let has_layers = registry.has_layers();
     // At level 2 a change needs a new version, which would bring an expired instance back.
     let is_open = |parts: &Parts| parts.state == State::Registered && (has_layers || !parts.version.is_expired());
-    let mut parts = known(registry, key).filter(is_open).ok_or_else(unknown)?;
+    let mut parts = known(registry, key).filter(is_open).ok_or_else(|| Refusal::UnknownInstance.about(""))?;
     change(&mut parts);
     let step = if has_layers { put_versioned(registry, key, parts, 0) } else { put_stamped(registry, key, parts) };
     Resolved::steps(vec![step])

@@ -6,13 +6,13 @@ use super::{Resolved, Source, Step, Visible, connected};
 use crate::error::{Error, Result};
 use crate::model::command::{Address, Patch};
 use crate::model::fact::Stamp;
-use crate::model::{HealthChecker, Instance, InstanceKey, Row};
+use crate::model::{HealthChecker, Instance, InstanceKey, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Slot};
 
 /// Sets the health of an instance, because a client or an operator has asked for it. As in Nacos, this is only allowed
 /// if the cluster of the instance has no active health checks.
 pub(super) fn set(registry: &Registry, address: &Address, healthy: bool, stamp: Stamp) -> Result<Resolved> {
-    let (name, cluster) = (&address.service.name, &address.cluster);
+    let Address { service: ServiceKey { name, .. }, cluster, .. } = address;
     let service = registry.find_service(&address.service);
     let service = service.ok_or_else(|| Error::Refused(format!("service not found: {name}")))?;
     let known = service.cluster(cluster).ok_or_else(|| Error::Refused(format!("cluster not found: {cluster}")))?;
@@ -71,8 +71,8 @@ pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_m
 /// arrived.
 pub(super) fn expire(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
     let step = silent(registry, key, last_beat_ms).map(|found| {
-        let (row, source) = (Row::Instance(key.clone(), None), Source::Silence { last_beat_ms });
-        Step::Row { row, found, source }
+        let source = Source::Silence { last_beat_ms };
+        Step::Row { row: Row::Instance(key.clone(), None), found, source }
     });
     Resolved::unchecked(step)
 }

@@ -25,7 +25,9 @@ pub(super) fn exchange(
     old: &[InstanceKey],
     stamp: Stamp,
 ) -> Result<Resolved> {
-    let (mut seen, mut numbers, mut steps) = (foldhash::HashSet::default(), FreeNumbers::default(), Vec::new());
+    let mut seen = foldhash::HashSet::default();
+    let mut numbers = FreeNumbers::default();
+    let mut steps = Vec::new();
     let last_of_each: Vec<_> = new.iter().rev().filter(|(key, _)| seen.insert(key)).collect();
     for (key, instance) in last_of_each.into_iter().rev() {
         let part = register_numbered(visible, key, instance.clone(), &mut numbers)?;
@@ -73,7 +75,7 @@ fn register_numbered(
     let known = found.slot.as_ref().map(|slot| slot.instance());
     // A client that sends heartbeats takes nothing over from a connected one.
     let known = known.filter(|known| by_connection || known.connected_client().is_none());
-    numbers.assign(visible, (key, &mut instance), service, known.as_deref());
+    numbers.assign(visible, key, &mut instance, service, known.as_deref());
     // An instance that is presumed dead takes its health from this registration, as if the node had forgotten it.
     let revival = Step::revive(&found);
     if by_connection {
@@ -111,7 +113,7 @@ fn register_numbered(
 pub(super) fn with_id(visible: Visible<'_>, key: &InstanceKey, mut sent: Instance) -> Instance {
     let Lookup { service, slot } = visible.find(key);
     let known = slot.map(|slot| slot.instance());
-    FreeNumbers::default().assign(visible, (key, &mut sent), service.as_deref(), known.as_deref());
+    FreeNumbers::default().assign(visible, key, &mut sent, service.as_deref(), known.as_deref());
     sent
 }
 
@@ -127,7 +129,8 @@ impl FreeNumbers {
     fn assign(
         &mut self,
         visible: Visible<'_>,
-        (key, instance): (&InstanceKey, &mut Instance),
+        key: &InstanceKey,
+        instance: &mut Instance,
         service: Option<&Service>,
         known: Option<&Instance>,
     ) {
@@ -177,7 +180,7 @@ pub(super) fn deregister(registry: &Registry, key: &InstanceKey) -> Result<Resol
 /// the caller gets an error that contains `text`, a description of the instance. If only another cluster has one, a new
 /// instance is added to the cluster in `key`.
 pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, mut instance: Instance, text: &str) -> Result<Resolved> {
-    let (namespace, name) = (&key.service.namespace, &key.service.name);
+    let ServiceKey { namespace, name } = &key.service;
     let Some(service) = visible.service(&key.service) else {
         return Err(Error::Refused(format!("service not found, namespace: {namespace}, service: {name}")));
     };
@@ -217,12 +220,13 @@ pub(super) enum Keys {
 
 pub(super) fn patch(
     visible: Visible<'_>,
-    (address, patch): (&Address, &Patch),
+    address: &Address,
+    patch: &Patch,
     keys: Keys,
     stamp: Stamp,
 ) -> Result<Resolved> {
-    let (has_persistent, key) =
-        (visible.registry.find(&address.instance_key(false)).is_some(), address.instance_key(true));
+    let has_persistent = visible.registry.find(&address.instance_key(false)).is_some();
+    let key = address.instance_key(true);
     if !has_persistent && !visible.only_agreed && visible.registry.is_connected(&key) {
         return connected::patch(visible.registry, &key, patch, stamp);
     }
@@ -270,7 +274,8 @@ pub(super) fn change_metadata(
     // Persistent instances don't count, because members of all releases must come to the same result for them.
     check_added(change, keys.iter().filter(|key| key.ephemeral).count())?;
     keys.sort_by_key(|key| key.ephemeral);
-    let (mut steps, mut updated) = (Vec::with_capacity(keys.len()), Vec::with_capacity(keys.len()));
+    let mut steps = Vec::with_capacity(keys.len());
+    let mut updated = Vec::with_capacity(keys.len());
     for key in keys {
         if !visible.only_agreed && visible.registry.is_connected(&key) {
             steps.extend(connected::change_metadata(visible.registry, &key, change, stamp)?.steps);

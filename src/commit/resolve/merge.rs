@@ -173,8 +173,12 @@ impl Merger<'_> {
     fn join(&mut self, fact: &Fact, winner: &Instance, loser: &Instance) -> Option<Arc<Instance>> {
         let joined = Arc::new(connected::join(self.registry, winner, loser)?);
         if check_size(&Row::Instance(fact.key.clone(), Some(joined.clone()))).is_err() {
-            let (service, ip) = (&*fact.key.service.name, &*fact.key.ip);
-            tracing::warn!(service, ip, "the overrides of two members are too large together; only one is kept");
+            let service = &*fact.key.service.name;
+            tracing::warn!(
+                service,
+                ip = &*fact.key.ip,
+                "the overrides of two members are too large together; only one is kept"
+            );
             return None;
         }
         if joined != fact.instance {
@@ -190,7 +194,8 @@ impl Merger<'_> {
 
     /// Whether this node keeps its copy, because `fact` ends an instance that a connection to this node holds.
     fn refuses(&self, fact: &Fact, mine: &Instance, heard_ms: u64) -> bool {
-        let (held, theirs) = (self.registry.held(), &fact.instance);
+        let held = self.registry.held();
+        let theirs = &fact.instance;
         let is_end = match theirs.state() {
             Some(State::Ended) => true,
             // A holder usually takes an expiry back at once. After a deregistration or a pause it waits for a sign of
@@ -261,7 +266,8 @@ impl Merger<'_> {
     /// "healthy" only if it knows of a recent heartbeat, and "unhealthy" only if it knows of none.
     fn handle_known(&mut self, found: Lookup, reported_ms: u64, health: Option<bool>) {
         let Some(slot) = found.slot.clone() else { return };
-        let (heard_ms, timeout_ms) = (reported_ms.max(heard_ms(&found)), slot.with(Instance::beat_timeout_ms));
+        let heard_ms = reported_ms.max(heard_ms(&found));
+        let timeout_ms = slot.with(Instance::beat_timeout_ms);
         self.steps.extend(self.revival(&found, &slot.instance(), heard_ms));
         if reported_ms >= slot.last_beat_ms() + SAME_BEAT_MS {
             self.steps.push(Step::RecordBeat(slot, reported_ms));

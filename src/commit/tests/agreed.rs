@@ -82,7 +82,8 @@ fn own_command(random: &mut fastrand::Rng) -> Command {
 fn raft_commands_have_the_same_result_on_every_node() {
     for seed in 0..40 {
         let mut random = fastrand::Rng::with_seed(seed);
-        let (one, other) = (World::new(Durability::Off), World::new(Durability::Off));
+        let one = World::new(Durability::Off);
+        let other = World::new(Durability::Off);
         for number in 0..60 {
             for world in [&one, &other] {
                 for _ in 0..random.u32(0..3) {

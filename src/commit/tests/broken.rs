@@ -54,7 +54,7 @@ fn unstored_rows_are_returned_in_order() {
     let mut batch = Batch::default();
     for (command, agreed) in requests {
         let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), 1);
-        batch.push(Request { agreed, ..request(command, 1) }, resolved, &registry);
+        batch.push(Request { agreed, ..request(command, 1) }, resolved, None, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     let unstored = batch.apply(&registry, 1, &refused, &Status::default(), None).unstored;

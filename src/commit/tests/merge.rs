@@ -82,7 +82,8 @@ impl Node {
 
 #[test]
 fn a_service_of_a_peer_is_created_but_not_passed_on() {
-    let (node, service) = (Node::running_for(0), key_at("").service);
+    let node = Node::running_for(0);
+    let service = key_at("").service;
     let command = Command::Merge(Facts { services: vec![service.clone()], instances: Vec::new() });
     let done = carry_out(&node.registry, command, Stamp::default(), node.now_ms);
     assert!(node.registry.find_service(&service).is_some());
@@ -93,7 +94,8 @@ fn a_service_of_a_peer_is_created_but_not_passed_on() {
 fn the_newer_copy_wins_except_for_an_expiry_after_a_recent_beat() {
     const OLD: u64 = 1_000_000;
     const NOT: Option<u64> = None;
-    let (recent, long_ago) = (Some(10_000), Some(40_000));
+    let recent = Some(10_000);
+    let long_ago = Some(40_000);
     let cases: &[Case] = &[
         (OLD, None, NOT, (5, 0, Some("a")), NOT, (5, 0, Some("a")), false),
         (OLD, None, NOT, (5, 0, None), NOT, (5, 0, None), false),
@@ -134,10 +136,12 @@ fn the_newer_copy_wins_except_for_an_expiry_after_a_recent_beat() {
 
 #[test]
 fn two_nodes_choose_the_same_of_two_copies_with_equal_versions() {
-    let (one, other) = (Node::running_for(1_000_000), Node::running_for(1_000_000));
+    let one = Node::running_for(1_000_000);
+    let other = Node::running_for(1_000_000);
     one.merge(vec![fact("a", (5, 0, Some("x")), None)]);
     other.merge(vec![fact("a", (5, 0, Some("y")), None)]);
-    let (of_one, of_other) = (one.tell("a"), other.tell("a"));
+    let of_one = one.tell("a");
+    let of_other = other.tell("a");
     one.merge(vec![of_other]);
     other.merge(vec![of_one]);
     assert_eq!(one.knows("a"), other.knows("a"));
@@ -145,7 +149,8 @@ fn two_nodes_choose_the_same_of_two_copies_with_equal_versions() {
 
 #[test]
 fn expiry_by_a_node_that_missed_a_removal_does_not_undo_it() {
-    let (a, b) = (Node::running_for(1_000_000), Node::running_for(1_000_000));
+    let a = Node::running_for(1_000_000);
+    let b = Node::running_for(1_000_000);
     for node in [&a, &b] {
         node.merge(["left", "changed"].map(|ip| fact(ip, (5, 0, Some("1")), Some(30_500))).to_vec());
     }
@@ -170,7 +175,8 @@ fn expiry_by_a_node_that_missed_a_removal_does_not_undo_it() {
 
 #[test]
 fn an_instance_stays_if_another_node_has_received_a_beat() {
-    let (b, c) = (Node::running_for(1_000_000), Node::running_for(1_000_000));
+    let b = Node::running_for(1_000_000);
+    let c = Node::running_for(1_000_000);
     b.merge(vec![fact("a", (5, 1, Some("1")), None)]);
     c.merge(vec![fact("a", (5, 0, Some("1")), Some(10_000))]);
     let (_, objections) = c.merge(vec![b.tell("a")]);
@@ -296,7 +302,8 @@ fn removing_an_unknown_instance_stores_a_tombstone() {
 #[test]
 fn an_instance_that_has_changed_is_not_forgotten() {
     let node = Node::running_for(1_000_000);
-    let (old, again) = (fact("old", (5, 0, None), None), fact("again", (5, 0, None), None));
+    let old = fact("old", (5, 0, None), None);
+    let again = fact("again", (5, 0, None), None);
     let overdue = [&old, &again].map(|fact| (fact.key.clone(), fact.instance.version)).to_vec();
     node.merge(vec![old, again]);
     // The node has decided to forget the removed instance. Before that takes effect, the client registers the instance
@@ -351,7 +358,8 @@ proptest! {
         (messages, shuffled) in prop::collection::vec(any_message(), 1..12)
             .prop_flat_map(|messages| (Just(messages.clone()), Just([messages.clone(), messages].concat()).prop_shuffle())),
     ) {
-        let (one, other) = (Node::running_for(1_000_000), Node::running_for(1_000_000));
+        let one = Node::running_for(1_000_000);
+        let other = Node::running_for(1_000_000);
         messages.into_iter().for_each(|message| drop(one.merge(message)));
         shuffled.into_iter().for_each(|message| drop(other.merge(message)));
         prop_assert_eq!(all_of(&one), all_of(&other));

@@ -8,7 +8,8 @@ fn set_weight() -> Command {
 
 #[test]
 fn an_update_overtakes_no_request_behind_it() {
-    let (world, key) = (World::new(Durability::Off), key_at("a"));
+    let world = World::new(Durability::Off);
+    let key = key_at("a");
     world.registry.unlisted().keep();
     for _ in 0..50 {
         let register = |value| Command::Register(key.clone(), with_metadata(&[("v", value)]));
@@ -21,7 +22,8 @@ fn an_update_overtakes_no_request_behind_it() {
 
 #[test]
 fn a_fresh_update_that_was_overtaken_takes_effect_and_an_old_one_does_not() {
-    let (world, key) = (World::new(Durability::Off), key_at("a"));
+    let world = World::new(Durability::Off);
+    let key = key_at("a");
     for (age_us, weight) in [(0, 2.0), (5_000_000, 1.0)] {
         let now = world.commit.time().stamp();
         world.run(register(key.clone())).unwrap();

@@ -28,7 +28,7 @@ fn run(registry: &Registry, command: Command, now_ms: u64) {
 fn storing(registry: &Registry, command: Command, now_ms: u64) -> Batch {
     let mut batch = Batch::default();
     let resolved = resolve::resolve(Visible::everything(registry), &command, Stamp::default(), now_ms);
-    batch.push(request(command, now_ms * 1_000), resolved, registry);
+    batch.push(request(command, now_ms * 1_000), resolved, None, registry);
     batch
 }
 
@@ -54,11 +54,12 @@ fn a_beat_is_refused_while_the_removal_of_its_instance_is_stored() {
 #[test]
 fn a_beat_that_comes_before_the_decision_keeps_its_instance_and_nothing_is_stored() {
     let (registry, slot) = registered();
-    let (command, now_ms) = (expiry(), START_MS + 40_000);
+    let command = expiry();
+    let now_ms = START_MS + 40_000;
     let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), now_ms);
     assert_eq!(slot.beat(now_ms), Arrival::InTime);
     let mut batch = Batch::default();
-    batch.push(request(command, now_ms * 1_000), resolved, &registry);
+    batch.push(request(command, now_ms * 1_000), resolved, None, &registry);
     assert_eq!(batch.row_count(), 0);
     batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default(), None);
     assert!(registry.find(&first()).is_some());
@@ -67,7 +68,8 @@ fn a_beat_that_comes_before_the_decision_keeps_its_instance_and_nothing_is_store
 #[test]
 fn a_late_beat_makes_an_instance_healthy_again() {
     let (registry, slot) = registered();
-    let (fade, now_ms) = (Command::TurnUnhealthy { key: first(), last_beat_ms: START_MS }, START_MS + 20_000);
+    let fade = Command::TurnUnhealthy { key: first(), last_beat_ms: START_MS };
+    let now_ms = START_MS + 20_000;
     let batch = storing(&registry, fade, now_ms);
     assert_eq!(batch.row_count(), 0, "how healthy it is follows from its beats");
     assert_eq!(slot.beat(now_ms), Arrival::Late, "its handler sends a command that heals");

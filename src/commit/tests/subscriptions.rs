@@ -51,7 +51,7 @@ fn subscriptions_take_effect_while_the_store_is_broken() {
     for command in commands {
         assert!(!batch.conflicts_with(&command));
         let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), 1);
-        batch.push(request(command, 1), resolved, &registry);
+        batch.push(request(command, 1), resolved, None, &registry);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     batch.apply(&registry, 1, &refused, &Status::default(), None);

@@ -46,7 +46,9 @@ impl Tables {
 impl Configurations {
     /// Returns the entries that have to give way so that about `bytes` become free. This visits the whole history.
     pub(crate) fn to_trim(&self, bytes: usize) -> Vec<(Key, u64)> {
-        let (mut namespaces, mut chosen, mut freed) = (self.histories(), Vec::new(), 0);
+        let mut namespaces = self.histories();
+        let mut chosen = Vec::new();
+        let mut freed = 0;
         for spared_entries in [LAST_ENTRIES, 0] {
             for namespace in &mut namespaces {
                 std::mem::take(&mut namespace.spared).into_iter().for_each(|one| namespace.put(one, spared_entries));
@@ -59,7 +61,9 @@ impl Configurations {
                 let Some(mut history) = namespace.open.pop() else { continue };
                 let Some((number, size)) = history.entries.0.pop_front() else { continue };
                 chosen.push((history.key.clone(), number));
-                (freed, history.bytes, namespace.bytes) = (freed + size, history.bytes - size, namespace.bytes - size);
+                freed += size;
+                history.bytes -= size;
+                namespace.bytes -= size;
                 namespace.put(history, spared_entries);
                 largest.push((namespace.bytes, at));
             }
@@ -68,7 +72,8 @@ impl Configurations {
     }
 
     fn histories(&self) -> Vec<OfNamespace> {
-        let (tables, mut namespaces) = (self.0.read(), BTreeMap::<&str, OfNamespace>::new());
+        let tables = self.0.read();
+        let mut namespaces = BTreeMap::<&str, OfNamespace>::new();
         for (key, entry) in tables.entries.iter().filter(|(_, entry)| !entry.history.is_empty()) {
             let sizes = entry.history.iter().map(|(number, revision)| (*number, tables.bytes_of(key, revision)));
             let entries: VecDeque<_> = sizes.collect();
@@ -83,7 +88,9 @@ impl Configurations {
     /// Returns the entries with the lowest numbers that free about `bytes`. Members of format level 4 can only remove
     /// history in this order.
     pub(crate) fn lowest(&self, bytes: usize) -> Vec<(Key, u64)> {
-        let (tables, mut freed, mut chosen) = (self.0.read(), 0, Vec::new());
+        let tables = self.0.read();
+        let mut freed = 0;
+        let mut chosen = Vec::new();
         for (number, key) in &tables.by_age {
             let revision = tables.entries.get(key).and_then(|entry| entry.revision(*number));
             freed += revision.map_or(0, |revision| tables.bytes_of(key, &revision));
@@ -114,7 +121,8 @@ impl Configurations {
         condition: &Condition,
         is_set: bool,
     ) -> usize {
-        let (mut bytes, mut ids) = (0, BTreeSet::new());
+        let mut bytes = 0;
+        let mut ids = BTreeSet::new();
         for Draft { key, content } in drafts {
             let rows = match (self.text(key, content.variant()), condition) {
                 (None, _) => 2,
@@ -165,7 +173,8 @@ mod tests {
     /// Each history is a namespace, a name, the number of its entries, and their size. The first one is the oldest.
     /// Returns how many entries each keeps when `bytes` have to become free.
     fn kept(histories: &[(&str, &str, usize, usize)], bytes: usize) -> Vec<usize> {
-        let (table, mut number) = (Configurations::default(), 0);
+        let table = Configurations::default();
+        let mut number = 0;
         let keys: Vec<Key> = histories.iter().map(|(space, name, ..)| Key::new(space, "g", name).unwrap()).collect();
         for (key, (.., count, size)) in keys.iter().zip(histories) {
             for _ in 0..*count {
@@ -185,7 +194,8 @@ mod tests {
 
     #[test]
     fn history_gives_way_where_there_is_most_of_it() {
-        let (small, large) = (740, 9_740);
+        let small = 740;
+        let large = 9_740;
         assert_eq!(kept(&[("a", "quiet", 30, small), ("a", "busy", 50, large)], 295_000), [30, 20]);
         assert_eq!(kept(&[("a", "large", 10, large), ("b", "long", 30, small)], 19_500), [10, 10]);
         assert_eq!(kept(&[("a", "large", 10, large), ("b", "long", 30, small)], 45_000), [7, 10]);

@@ -116,7 +116,9 @@ impl Texts {
 
     fn edit(&mut self, id: TextId, change: impl FnOnce(&mut Stored)) {
         let text = self.texts.entry(id).or_default();
-        let (pieces, bytes, history_bytes) = (text.pieces.len(), text.bytes(), text.history_bytes());
+        let pieces = text.pieces.len();
+        let bytes = text.bytes();
+        let history_bytes = text.history_bytes();
         change(text);
         self.piece_count = self.piece_count + text.pieces.len() - pieces;
         self.bytes = self.bytes + text.bytes() - bytes;

@@ -40,8 +40,9 @@ fn silent_from_ms(registry: &Registry) -> u64 {
 
 #[test]
 fn pulses_renew_claim_and_quieten() {
-    let (new, old, sharing) =
-        (|| Working(Some(Vec::new())), || Working(None), || Working(Some(vec![digest::of_key(&key())])));
+    let new = || Working(Some(Vec::new()));
+    let old = || Working(None);
+    let sharing = || Working(Some(vec![digest::of_key(&key())]));
     // The pulses, from when on the silence counts, the claimants, and whether the member is quiet.
     let cases = [
         (vec![], 1, vec![], false),
@@ -144,7 +145,8 @@ fn only_a_claimant_ends_an_instance_or_turns_it_unhealthy() {
 
 #[test]
 fn a_holder_lists_an_address_while_its_row_names_another_member() {
-    let (registry, own) = (member(&[]), instance(1));
+    let registry = member(&[]);
+    let own = instance(1);
     registry.held().add(key(), &own);
     for (row, is_listed) in [(own.clone(), false), (instance(NAMED), true), (own, false), (instance(OTHER), true)] {
         put(&registry, row);

@@ -168,7 +168,7 @@ impl Target {
             Ok(())
         };
         (job.progress)("reading the rows back", 0, None);
-        self.log.adopt(draft, (rows, alive_ms), prepare).map_err(failed)?;
+        self.log.adopt(draft, rows, alive_ms, prepare).map_err(failed)?;
         Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, other_key, changes, behind })
     }
 }

@@ -269,7 +269,7 @@ fn read_back(folder: &DataDir, copy: &DataDir) -> io::Result<()> {
     };
     let sources: Vec<_> = generations(folder)?.into_iter().map(|first| folder.source(first)).collect();
     let mut reader = Reader::scan(&sources, end.cut).map_err(|why| damaged(&why))?;
-    let lost = reader.read((begin, end.batch), &mut |_, _| Ok(())).lost;
+    let lost = reader.read(begin, end.batch, &mut |_, _| Ok(())).lost;
     lost.first().map_or(Ok(()), |lost| Err(damaged(&lost.to_string())))
 }
 

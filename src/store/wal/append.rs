@@ -22,7 +22,8 @@ impl Wal {
         if self.tail.as_ref().is_some_and(|tail| tail.is_overwritten()) {
             self.check_in_place()?;
         }
-        let (mut records, mut next) = (Vec::new(), self.next);
+        let mut records = Vec::new();
+        let mut next = self.next;
         let mut opening = None;
         for batch in batches {
             records.extend(record::encode(self.level, next, batch).ok_or("the batch is too large")?);

@@ -75,7 +75,8 @@ impl Wal {
     /// Does the job of [`note_alive`](Self::note_alive) without the disk, if only the time has changed since its
     /// last call. Returns `false` if the caller has to use that method instead.
     pub(in crate::store) fn note_rest(&mut self, rows: u64, wall_now_ms: u64) -> bool {
-        let (now, noted) = (self.checkpoint, self.noted);
+        let now = self.checkpoint;
+        let noted = self.noted;
         let is_at_rest = self.is_writable()
             && (now.batch, rows, noted.alive_ms) == (noted.batch, noted.rows, noted.complete_ms)
             && now.ahead_ms.abs_diff(noted.ahead_ms) <= LEAD_JITTER_MS

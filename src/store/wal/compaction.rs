@@ -44,13 +44,19 @@ pub(in crate::store) struct Compactor {
     live: Option<Live>,
     phase: Option<Phase>,
     turn: Option<CopyTurn>,
-    /// When the folder was last measured in Unix ms, and the size of all rows in the log at that time.
-    checked: (u64, u64),
-    /// The next measurement is due after this many ms, or after this many appended bytes.
-    check_after: (u64, u64),
+    checked: Check,
     /// When a compaction has last freed little space, and when one has last failed, in Unix ms.
     futile_ms: Option<u64>,
     failed_ms: Option<u64>,
+}
+
+/// The last measurement of the folder. The next one is due after `after_ms`, or when `after_bytes` have been appended.
+#[derive(Debug, Default)]
+struct Check {
+    wall_ms: u64,
+    logged_bytes: u64,
+    after_ms: u64,
+    after_bytes: u64,
 }
 
 /// A running compaction.
@@ -77,7 +83,8 @@ struct Copy {
 impl Compactor {
     /// Gives up a running compaction. A later one continues it.
     pub(in crate::store) fn interrupt(&mut self) {
-        (self.phase, self.turn) = (None, None);
+        self.phase = None;
+        self.turn = None;
     }
 }
 
@@ -90,8 +97,8 @@ impl Store {
     /// Whether the next call of [`is_compaction_due`](Self::is_compaction_due) would measure the folder.
     pub(crate) fn is_check_due(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| {
-            let Compactor { checked, check_after, estimate, .. } = &disk.compactor;
-            has_passed(checked.0, check_after.0, disk.wall_now_ms) || disk.has_grown() || estimate.is_running()
+            let Compactor { checked, estimate, .. } = &disk.compactor;
+            has_passed(checked.wall_ms, checked.after_ms, disk.wall_now_ms) || disk.has_grown() || estimate.is_running()
         })
     }
 
@@ -112,12 +119,15 @@ impl Store {
     pub fn is_compaction_due(&mut self, rows: impl Fn() -> u64) -> bool {
         let is_check_due = self.is_check_due();
         let Some(disk) = self.disk.as_mut().filter(|_| is_check_due) else { return false };
-        let (rows, (store, generations), now_ms) = (rows(), disk.log.size(), disk.wall_now_ms);
+        let rows = rows();
+        let (store, generations) = disk.log.size();
+        let now_ms = disk.wall_now_ms;
         let Options { compact_min_bytes, compact_factor, .. } = self.options;
         let mut survey = Survey::default();
         survey.live = disk.compactor.live.unwrap_or(Live { others: rows * disk.totals.row_bytes(), ..Live::default() });
         survey.is_lavish = compact_min_bytes > COMPACT_MIN_BYTES || compact_factor > COMPACT_FACTOR;
-        (survey.store, survey.copy) = (store, disk.log.unfinished_copy().map_or(0, |copy| copy.file_bytes()));
+        survey.store = store;
+        survey.copy = disk.log.unfinished_copy().map_or(0, |copy| copy.file_bytes());
         // The size of another disk says nothing about the room for the data.
         let last = self.budget.survey().filter(|_| disk.log.is_away());
         let survey = last.unwrap_or_else(|| self.budget.measure(&self.options.dir, survey));
@@ -125,9 +135,9 @@ impl Store {
 
         let compactor = &mut disk.compactor;
         let is_short = self.budget.strain(Bound::Data) >= strain::COMPACT;
-        let interval_ms = if is_short { SHORT_CHECK_INTERVAL_MS } else { CHECK_INTERVAL_MS };
-        compactor.checked = (now_ms, disk.totals.bytes);
-        compactor.check_after = (interval_ms, survey.store_allowance(Bound::Data) / CHECK_PART);
+        let after_ms = if is_short { SHORT_CHECK_INTERVAL_MS } else { CHECK_INTERVAL_MS };
+        let after_bytes = survey.store_allowance(Bound::Data) / CHECK_PART;
+        compactor.checked = Check { wall_ms: now_ms, logged_bytes: disk.totals.bytes, after_ms, after_bytes };
         let is_over = |since_ms: Option<u64>| since_ms.is_none_or(|since_ms| has_passed(since_ms, PAUSE_MS, now_ms));
         let is_large = store > compact_min_bytes && store > survey.live.all().saturating_mul(compact_factor);
         let is_wanted = (is_large || generations > MAX_GENERATIONS) && is_over(compactor.futile_ms);
@@ -177,7 +187,7 @@ fn result_of<T>(thread: JoinHandle<Result<T, StoreError>>) -> Result<T, StoreErr
 
 impl Disk {
     fn has_grown(&self) -> bool {
-        self.totals.bytes.saturating_sub(self.compactor.checked.1) > self.compactor.check_after.1
+        self.totals.bytes.saturating_sub(self.compactor.checked.logged_bytes) > self.compactor.checked.after_bytes
     }
 
     /// Appends all `rows` to the log, and returns their number and size.
@@ -194,7 +204,9 @@ impl Disk {
         copy: &mut Copy,
         limit: u64,
     ) -> Result<bool, StoreError> {
-        let (mut batches, end, mut is_end) = (vec![Vec::new()], copy.rows.bytes + limit, true);
+        let mut batches = vec![Vec::new()];
+        let end = copy.rows.bytes + limit;
+        let mut is_end = true;
         for row in rows {
             let batch = match batches.last_mut().filter(|batch| batch.len() < COPY_BATCH_BYTES) {
                 Some(batch) => batch,
@@ -278,7 +290,7 @@ impl Disk {
         self.compactor.turn = None;
         let file_bytes = self.log.size().0;
         self.compactor.futile_ms = (file_bytes > before / 2).then_some(self.wall_now_ms);
-        self.compactor.check_after = (0, 0);
+        self.compactor.checked = Check { after_ms: 0, after_bytes: 0, ..self.compactor.checked };
         self.totals = copy.rows;
         StoreStats::add(&stats.compactions, 1);
         tracing::info!(target: targets::COMPACTION, rows = copy.rows.rows, file_bytes, "the store has been compacted");

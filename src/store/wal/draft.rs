@@ -112,14 +112,16 @@ impl Wal {
     pub(in crate::store) fn adopt(
         &mut self,
         mut draft: Draft,
-        (rows, alive_ms): (u64, u64),
+        rows: u64,
+        alive_ms: u64,
         prepare: impl FnOnce() -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         draft.settle()?;
         // Windows renames no folder with an open file in it.
         drop(draft.engine);
         // A start right after the rename must know how old the instances are.
-        (self.checkpoint.alive_ms, self.checkpoint.complete_ms) = (alive_ms, alive_ms);
+        self.checkpoint.alive_ms = alive_ms;
+        self.checkpoint.complete_ms = alive_ms;
         // This writes CURRENT and the tail of a new log, and frees the name of the next generation.
         self.begin_generation()?;
         self.abandon_generation();
@@ -131,7 +133,8 @@ impl Wal {
         self.list.checksums.extend(draft.entry.checksums);
         // If the list lacked the draft, the next start would take it for a foreign generation.
         self.checkpoint.has_list = self.store_list().is_ok();
-        (self.next, self.last) = (draft.next, draft.next - 1);
+        self.next = draft.next;
+        self.last = draft.next - 1;
         self.checkpoint.batch = self.last;
         self.note_alive(rows, self.checkpoint.logged_rows + draft.rows, alive_ms, true);
         self.sync_tail();

@@ -95,7 +95,8 @@ impl Pending {
         self.bytes.clear();
         self.begins.clear();
         self.bytes.shrink_to(256 << 10);
-        (self.rows, self.drop_replaced_above) = (0, 0);
+        self.rows = 0;
+        self.drop_replaced_above = 0;
     }
 
     /// Drops all waiting rows that are outdated, because a newer row with the same key waits too. This limits the
@@ -154,7 +155,8 @@ mod tests {
         let before = pending.savepoint();
         pending.push([&row("refused".into())]).unwrap();
         pending.roll_back(before);
-        let (mut found, mut batches) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut batches = 0;
         for batch in pending.batches() {
             codec::read(batch, &mut found).unwrap();
             assert!(batch.len() < MAX_BATCH_BYTES + 100 && found.len().is_multiple_of(2));

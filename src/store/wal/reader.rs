@@ -95,7 +95,9 @@ impl Reader {
     /// So batches in the old file count only if their numbers are lower than `cut`, the first batch number of the new
     /// file. The caller passes this number, because the new file may not exist yet.
     pub(in crate::store) fn scan(sources: &[Source], cut: u64) -> Result<Self, ReadError> {
-        let (mut files, mut positions, mut level) = (Vec::new(), Vec::new(), format::BASE);
+        let mut files = Vec::new();
+        let mut positions = Vec::new();
+        let mut level = format::BASE;
         for (at, source) in sources.iter().enumerate() {
             let next = sources.get(at + 1).map_or(u64::MAX, |next| next.first);
             let end = if source.first < cut { next.min(cut) } else { next };
@@ -144,7 +146,7 @@ impl Reader {
     /// If a batch from number `begin` to number `end` is missing or unreadable, it is reported as lost. Batches after
     /// `end` weren't certain to survive a crash. So if one of them is missing, that is no damage, and the log ends
     /// there.
-    pub(in crate::store) fn read(&mut self, (begin, end): (u64, u64), on_batch: &mut OnBatch<'_>) -> ReadResult {
+    pub(in crate::store) fn read(&mut self, begin: u64, end: u64, on_batch: &mut OnBatch<'_>) -> ReadResult {
         let Self { files, positions, window, .. } = self;
         let mut result = ReadResult { last: begin.saturating_sub(1), lost: Vec::new() };
         let mut bytes = Vec::new();
@@ -196,7 +198,8 @@ fn assemble_batch(
     bytes: &mut Vec<u8>,
 ) -> Result<(), String> {
     bytes.clear();
-    let (mut rest, mut part) = (copies, 0);
+    let mut rest = copies;
+    let mut part = 0;
     loop {
         let (here, after) = rest.split_at(rest.partition_point(|position| position.part <= part));
         let intact = here.iter().find_map(|position| {
@@ -282,7 +285,8 @@ impl Window {
             window.file == position.file && window.start <= position.at && position.at + MAX_BYTES as u64 <= end
         };
         if !covers(self) {
-            (self.file, self.start) = (position.file, position.at);
+            self.file = position.file;
+            self.start = position.at;
             self.bytes.resize(WINDOW_BYTES, 0);
             // If reading fails, `self.bytes` becomes empty. The caller then treats the record as damaged.
             let length = read_at(file, &mut self.bytes, position.at).unwrap_or_default();

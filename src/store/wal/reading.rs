@@ -70,12 +70,12 @@ pub(in crate::store) fn read(folder: &DataDir, on_batch: &mut OnBatch<'_>) -> Re
         }
         on_batch(batch, bytes).inspect_err(|why| has_unknown_kind |= *why == StoreError::UnknownKind)
     };
-    let ReadResult { last, mut lost } = reader.read((extent.begin, end), &mut take);
+    let ReadResult { last, mut lost } = reader.read(extent.begin, end, &mut take);
     lost.extend(extent.unconfirmed(last));
     if !lost.is_empty() && extent.sources(0) != extent.sources(extent.begin) {
         // The leftovers of a compaction may have the lost rows. The log follows them once more, because it is newer.
         reader = scan(0)?;
-        reader.read((extent.begin, end), &mut take);
+        reader.read(extent.begin, end, &mut take);
     }
     if has_unknown_kind {
         return Err(of_later_level(folder.path(), &StoreError::UnknownKind.to_string()));
@@ -149,7 +149,7 @@ impl Generations {
             let mut reader = Reader::scan(&self.sources, 0).map_err(|why| format!("{why:?}"))?;
             // A later batch may still be refused, so it doesn't count.
             let mut covered = |batch, bytes: &[u8]| if batch <= self.last { on_batch(batch, bytes) } else { Ok(()) };
-            lost = reader.read((self.first, self.last), &mut covered).lost;
+            lost = reader.read(self.first, self.last, &mut covered).lost;
             if lost.is_empty() {
                 return Ok(());
             }

@@ -38,20 +38,19 @@ impl Wal {
     /// Claims the folder again if its disk is back under another device number. It must have exactly the batches of this
     /// log, because an earlier snapshot or the work of another node must stay untouched.
     pub(super) fn follow_remount(&mut self) -> std::io::Result<()> {
-        let (true, Current::Names(first)) = (self.fence.may_be_remounted(), self.folder.current()) else {
-            return Ok(());
-        };
-        let has_no_more = last_checkpoint(self.folder.path()).is_some_and(|end| end.batch <= self.last);
-        if has_no_more && self.generations_from(first).verify().is_ok() { self.fence.take_again() } else { Ok(()) }
+        let is_back = self.fence.may_be_remounted()
+            && last_checkpoint(self.folder.path()).is_some_and(|end| end.batch <= self.last)
+            && matches!(self.folder.current(), Current::Names(first) if self.generations_from(first).verify().is_ok());
+        if is_back { self.fence.take_again() } else { Ok(()) }
     }
 
     /// Renames this log's own generations if another store has been copied onto them and is whole without them. At the
     /// next start, they would hide its batches with the same numbers.
     pub(in crate::store) fn make_way(&mut self) {
-        let (leftovers, bytes) = (self.fence.leftovers(), self.folder.file_bytes());
-        let (Current::Names(first), Some(end)) = (self.folder.current(), last_checkpoint(self.folder.path())) else {
-            return;
-        };
+        let leftovers = self.fence.leftovers();
+        let bytes = self.folder.file_bytes();
+        let Current::Names(first) = self.folder.current() else { return };
+        let Some(end) = last_checkpoint(self.folder.path()) else { return };
         // A copy that is under way may bring CURRENT last.
         let is_begun = !leftovers.is_empty() && !leftovers.contains(&first);
         if !is_begun || std::mem::replace(&mut self.examined_bytes, bytes) == bytes {

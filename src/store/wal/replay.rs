@@ -46,7 +46,8 @@ impl Replay {
             // The first attempt skipped each row that a later row replaces. But the log is damaged, and some of the
             // later rows may be unreadable. So read the log again and send the older rows too. It does no harm that
             // some rows are sent twice.
-            (self.totals, self.last_batch) = (RowTotals::default(), 0);
+            self.totals = RowTotals::default();
+            self.last_batch = 0;
         }
         self.read(folder, None)
     }

@@ -29,7 +29,8 @@ fn three(pulse: &PulseResult) -> Cluster {
 
 #[test]
 fn an_end_counts_when_the_claimant_has_it() {
-    let (mut cluster, key) = (three(&PulseResult::Working(None)), key("g@@a", "1"));
+    let mut cluster = three(&PulseResult::Working(None));
+    let key = key("g@@a", "1");
     let instance = Arc::new(Instance { removed: true, version: live(6, 1.0).version, ..connected() });
     let end = Facts { services: Vec::new(), instances: vec![Fact { key: key.clone(), instance, age_ms: None }] };
     let tell = |cluster: &mut Cluster, to: usize| {

@@ -145,7 +145,8 @@ fn a_list_removes_no_instance_whose_client_is_connected_to_a_nacre_node() {
 #[test]
 fn an_unconfirmed_instance_is_dropped_when_the_owner_does_not_know_it() {
     let known = [(key("g@@other", "1"), live(5, 1.0))];
-    let (copy, owner) = (Node::new(OWN, &[NACRE], &known), Node::new(NACRE, &[OWN], &known));
+    let copy = Node::new(OWN, &[NACRE], &known);
+    let owner = Node::new(NACRE, &[OWN], &known);
     let view = owner.members.ownership();
     let name = (0..100).map(|number| format!("g@@s{number}")).find(|name| view.is_owner(name)).unwrap();
     let unconfirmed = key(&name, "1");
@@ -200,7 +201,8 @@ fn pushed(said: &[(u64, NacosRequest)]) -> Vec<Datum> {
 #[test]
 fn beats_in_the_copies_of_nacos_nodes_stay_recent_with_few_lists() {
     let mut world = World::new(&[(key(&owned_by(OWN), "1"), live(5, 1.0))]);
-    let (mut last_beat_ms, mut count) = (world.now.wall_ms + 100_000, 0);
+    let mut last_beat_ms = world.now.wall_ms + 100_000;
+    let mut count = 0;
     for _ in 0..600 {
         for list in pushed(&world.pass(1_000)) {
             last_beat_ms = list.instances[0].last_beat_ms;
@@ -233,7 +235,8 @@ fn clients_of_a_nacos_node_are_alive_while_its_checksum_is_equal() {
 /// change of another service must not wait for that.
 #[test]
 fn a_change_is_sent_at_once_after_a_nacos_node_has_asked_for_instances() {
-    let (asked, changed) = ("g@@asked", ServiceKey::new("public", "g@@changed"));
+    let asked = "g@@asked";
+    let changed = ServiceKey::new("public", "g@@changed");
     let mut world = World::new(&[(key(asked, "1"), live(5, 1.0)), (key("g@@changed", "1"), live(5, 1.0))]);
     world.pass(2_000);
     let request = Request::Nacos(NacosRequest::Fetch(vec![ServiceKey::new("public", asked)]));

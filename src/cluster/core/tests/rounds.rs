@@ -30,7 +30,8 @@ fn assert_same(cluster: &mut Cluster, expected: &[(InstanceKey, Instance)]) {
 
 #[test]
 fn two_nodes_end_with_the_same_facts_whatever_they_began_with() {
-    let (a, b) = ((key("g@@a", "1"), live(5, 1.0)), (key("g@@b", "1"), live(5, 1.0)));
+    let a = (key("g@@a", "1"), live(5, 1.0));
+    let b = (key("g@@b", "1"), live(5, 1.0));
     let newer = (a.0.clone(), live(6, 2.0));
     let other_content = (a.0.clone(), live(5, 3.0));
     let removed = (a.0.clone(), tombstone(6));
@@ -45,7 +46,9 @@ fn two_nodes_end_with_the_same_facts_whatever_they_began_with() {
         (vec![&older_removal, &b], vec![&a], vec![&a, &b]),
     ] {
         let owned = |facts: Vec<&(InstanceKey, Instance)>| facts.into_iter().cloned().collect::<Vec<_>>();
-        let (of_a, of_b, expected) = (owned(of_a), owned(of_b), owned(expected));
+        let of_a = owned(of_a);
+        let of_b = owned(of_b);
+        let expected = owned(expected);
         assert_same(&mut two(&of_a, &of_b), &expected);
         assert_same(&mut two(&of_b, &of_a), &expected);
     }

@@ -67,7 +67,8 @@ mod tests {
     #[test]
     fn only_a_busy_store_sends_threads_to_sleep_and_never_all_of_them() {
         static SPARE: Semaphore = Semaphore::const_new(SPARE_THREADS);
-        let (naps, mut now) = (Naps { spare: &SPARE, ..Naps::default() }, Instant::now());
+        let naps = Naps { spare: &SPARE, ..Naps::default() };
+        let mut now = Instant::now();
         let mut napping_after_flushes = |pause| {
             let mut wakers = Vec::new();
             for _ in 0..20 {

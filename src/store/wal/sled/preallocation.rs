@@ -48,7 +48,8 @@ impl Preallocation {
         if length <= self.end {
             return Ok(());
         }
-        (self.end, self.credit) = (length + bytes, 0);
+        self.end = length + bytes;
+        self.credit = 0;
         let mut appending = File::options().append(true).open(path)?;
         (0..pages).try_for_each(|_| appending.write_all(&PAGE))
     }
@@ -66,7 +67,10 @@ mod tests {
     fn write_rows(row_bytes: u64) -> (u64, u64) {
         let file = tempfile::NamedTempFile::new().unwrap();
         let length = || file.as_file().metadata().unwrap().len();
-        let (mut preallocation, mut growing, mut zeros, rows) = (Preallocation::default(), 0, 0, (4 << 20) / row_bytes);
+        let mut preallocation = Preallocation::default();
+        let mut growing = 0;
+        let mut zeros = 0;
+        let rows = (4 << 20) / row_bytes;
         for end in (1..=rows).map(|count| count * row_bytes) {
             growing += u64::from(end > length());
             file.as_file().write_all_at(&vec![7; row_bytes as usize], end - row_bytes).unwrap();
