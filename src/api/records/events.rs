@@ -226,9 +226,9 @@ fn in_words(effect: Effect<'_>, cause: Cause) -> Option<(Kind, Reason)> {
 mod tests {
     use super::*;
     use crate::commit::direct::carry_out;
-    use crate::model::command::{Address, Command, Patch};
+    use crate::model::command::{Command, Patch};
     use crate::model::fact::Stamp;
-    use crate::model::lifetime::{ConnectedClient, Lifetime};
+    use crate::model::fixtures::{address_of, connected_to, key_at};
     use crate::model::{Instance, InstanceKey, Row, ServiceSettings};
 
     const START_MS: u64 = 100_000;
@@ -239,8 +239,7 @@ mod tests {
     }
 
     fn key(port: i32) -> InstanceKey {
-        let service = ServiceKey::new("public", "g@@s");
-        InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.1".into(), port, ephemeral: true }
+        InstanceKey { port, ..key_at("10.0.0.1") }
     }
 
     impl World {
@@ -269,9 +268,7 @@ mod tests {
         let register = || Command::Register(key(80), Instance::default());
         assert_eq!(world.run(register(), 0), [(Kind::Registered, Reason::None)]);
         assert_eq!(world.run(register(), 10), [], "nothing has changed");
-        let InstanceKey { service, cluster, ip, port, .. } = key(80);
-        let address = Address { service: service.clone(), cluster, ip, port };
-        let patch = |patch: Patch| Command::Patch(address.clone(), patch);
+        let patch = |patch: Patch| Command::Patch(address_of(&key(80)), patch);
         let offline = Patch { enabled: Some(false), ..Patch::default() };
         assert_eq!(world.run(patch(offline), 20), [(Kind::Updated, Reason::Offline)]);
         let weight = Patch { weight: Some(0.2), ..Patch::default() };
@@ -285,7 +282,7 @@ mod tests {
         assert_eq!(world.run(Command::TurnHealthy(key(80)), 17_000), [(Kind::Recovered, Reason::Beat)]);
         let expire = Command::Expire { key: key(80), last_beat_ms };
         assert_eq!(world.run(expire, 47_000), [(Kind::Expired, Reason::Silence(30_000))]);
-        assert_eq!(world.run(Command::CleanService(service), 99_000), [(Kind::Removed, Reason::Empty)]);
+        assert_eq!(world.run(Command::CleanService(key(80).service), 99_000), [(Kind::Removed, Reason::Empty)]);
         assert_eq!(world.events.never_heard(), 0, "it had registered since the start");
         let expired = world.events.last().into_iter().find(|event| event.kind == Kind::Expired).unwrap();
         assert_eq!((expired.at_ms, expired.address), (1_047_000, Some(("10.0.0.1".into(), 80))));
@@ -318,9 +315,7 @@ mod tests {
         assert_eq!(world.events.never_heard(), 2);
         world.run(Command::Deregister(key(4)), 40_000);
         assert_eq!(world.events.never_heard(), 2, "its client has said goodbye");
-        let client = ConnectedClient { node: 1, return_ms: 15_000, is_reachable: true, registered: None };
-        let connected = Instance { lifetime: Lifetime::Connection(client.into()), ..Instance::default() };
-        world.registry.apply(Row::Instance(key(5), Some(connected.into())), 0, false);
+        world.registry.apply(Row::Instance(key(5), Some(connected_to(1).into())), 0, false);
         world.run(Command::Bury(key(5), Stamp::default()), 40_000);
         assert_eq!(world.events.never_heard(), 3, "its port is closed");
     }

@@ -4,7 +4,7 @@ use super::key_at;
 use crate::commit::direct::carry_out;
 use crate::model::command::{Command, Facts, Patch};
 use crate::model::fact::{Fact, Stamp};
-use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::fixtures::connected_to;
 use crate::model::{Instance, Metadata};
 use crate::registry::{PulseResult, Registry};
 
@@ -12,11 +12,6 @@ const HOLDER: usize = 0;
 
 /// Three members, and the time of their latest command.
 struct Members([Registry; 3], u64);
-
-fn registration(node: usize) -> Instance {
-    let client = ConnectedClient { node: node as u32, return_ms: 15_000, is_reachable: false, registered: None };
-    Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() }
-}
 
 impl Members {
     /// Returns members that all have a registration of the [`HOLDER`].
@@ -37,7 +32,7 @@ impl Members {
     }
 
     fn register(&mut self, node: usize) {
-        assert!(self.run(node, Command::Register(key_at("a"), registration(node))));
+        assert!(self.run(node, Command::Register(key_at("a"), connected_to(node as u32))));
     }
 
     fn end(&mut self, node: usize) {
@@ -58,7 +53,7 @@ impl Members {
     fn put_back(&mut self) {
         let seen = self.0[HOLDER].fact(&key_at("a")).unwrap().version.stamp;
         if self.0[HOLDER].held().refused_end(&key_at("a"), seen).is_some() {
-            self.run(HOLDER, Command::PutBack(key_at("a"), registration(HOLDER), Some(seen)));
+            self.run(HOLDER, Command::PutBack(key_at("a"), connected_to(HOLDER as u32), Some(seen)));
         }
     }
 
@@ -80,7 +75,7 @@ impl Members {
     }
 
     fn hold(&self) {
-        self.0[HOLDER].held().add(key_at("a"), &registration(HOLDER));
+        self.0[HOLDER].held().add(key_at("a"), &connected_to(HOLDER as u32));
         self.0[HOLDER].held().confirm(&key_at("a"), self.0[HOLDER].fact(&key_at("a")).unwrap().version.stamp);
     }
 }
@@ -175,7 +170,7 @@ fn an_unhealthy_registration_through_a_peer_ends_a_presumption() {
     let slot = members.0[1].find(&key_at("a")).unwrap();
     assert!(slot.presume_dead(0));
     for (age_ms, is_presumed_dead) in [(None, true), (Some(0), false)] {
-        members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy: false, ..registration(HOLDER) }));
+        members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy: false, ..connected_to(HOLDER as u32) }));
         let copy = Fact { key: key_at("a"), instance: members.0[HOLDER].fact(&key_at("a")).unwrap(), age_ms };
         members.run(1, Command::Merge(Facts { services: Vec::new(), instances: vec![copy] }));
         assert_eq!(slot.is_presumed_dead(), is_presumed_dead);

@@ -1,22 +1,19 @@
 use super::PulseResult::{Awaiting, Broken, Detour, Left, Missing, OneWay, Silent, Working};
 use super::*;
+use crate::model::Row;
 use crate::model::fact::{Stamp, Version};
-use crate::model::lifetime::{ConnectedClient, Lifetime};
-use crate::model::{Row, ServiceKey};
+use crate::model::fixtures::{connected_to, key_at};
 
 /// The member that the row names, and another peer.
 const NAMED: u32 = 2;
 const OTHER: u32 = 3;
 
 fn key() -> InstanceKey {
-    let service = ServiceKey::new("public", "G@@s");
-    InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.9".into(), port: 80, ephemeral: true }
+    key_at("10.0.0.9")
 }
 
 fn instance(node: u32) -> Instance {
-    let client = ConnectedClient { node, return_ms: 15_000, is_reachable: false, registered: None };
-    let version = Version::new(Stamp { time_us: 5, node });
-    Instance { lifetime: Lifetime::Connection(Box::new(client)), version, ..Instance::default() }
+    Instance { version: Version::new(Stamp { time_us: 5, node }), ..connected_to(node) }
 }
 
 fn put(registry: &Registry, instance: Instance) {

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::commit::direct;
-use crate::model::ServiceKey;
 use crate::model::fact::Stamp;
 use crate::model::lifetime::{ConnectedClient, Lifetime};
 
@@ -36,13 +35,7 @@ const KEY_B: &str = "
     detached, named            | 3 off ab | 3 off ab | 3 off ab | 3 off ab | 1 on b";
 
 fn key(ip: &str, ephemeral: bool) -> InstanceKey {
-    InstanceKey {
-        service: ServiceKey::new("public", "G@@s"),
-        cluster: "DEFAULT".into(),
-        ip: ip.into(),
-        port: 80,
-        ephemeral,
-    }
+    InstanceKey { ephemeral, ..crate::model::fixtures::key("G@@s", ip) }
 }
 
 fn with_key(name: &str) -> Patch {

@@ -3,15 +3,14 @@
 use super::*;
 use crate::cluster::ownership::hash;
 use crate::model::fact::Fact;
-use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::fixtures::connected_to;
 use crate::registry::PulseResult;
 
 const MEMBERS: [&str; 3] = ["10.0.0.1:8848", "10.0.0.2:8848", "10.0.0.3:8848"];
 
 /// Returns an instance whose client is connected to the second member.
 fn connected() -> Instance {
-    let client = ConnectedClient { node: hash(MEMBERS[1]), return_ms: 15_000, is_reachable: false, registered: None };
-    Instance { lifetime: Lifetime::Connection(Box::new(client)), ..live(5, 1.0) }
+    Instance { lifetime: connected_to(hash(MEMBERS[1])).lifetime, ..live(5, 1.0) }
 }
 
 /// Returns three members that have compared that instance, and have this `pulse` of each other.
