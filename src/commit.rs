@@ -83,7 +83,6 @@ use crate::model::fact::Stamp;
 #[doc(hidden)]
 pub use crate::os::clock::wall_now_ms;
 use crate::registry::{Change, Registry, RowCursor};
-/// Counters of reads and writes on disk.
 pub use crate::store::StoreStats;
 use crate::store::budget::DiskBudget;
 use crate::store::{self, Ending, Progress, RestoreReport, Store, StoreError};
@@ -98,23 +97,20 @@ pub(crate) use restore::Ephemeral;
 pub use status::Status;
 pub use time::ClusterTime;
 
-/// Before the committer (the thread that carries out all changes) writes commands to disk, it yields to other threads
-/// up to this many times. The other threads can then add more commands to the same write.
+/// Before a batch, the committer yields up to this many times, so that other threads can add commands.
 const MAX_YIELDS: usize = 16;
 
-/// Every node has to carry out all commands from the Raft log. So if the queue for changes is full, the node doesn't
-/// drop such a command. It waits for this time and then tries again to add the command to the queue.
+/// A command from the Raft log is never dropped. While the queue is full, it is offered again after this time.
 const FULL_PAUSE: Duration = Duration::from_millis(5);
 
-/// Settings of the committer, the thread that carries out all changes.
+/// Settings of the committer.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Settings of the store on disk.
     pub store: store::Options,
     /// Maximum number of commands in the queue. Further commands are refused.
     pub queue_len: usize,
-    /// Number of rows after which a batch is closed. A batch is a group of commands that are written to disk together.
-    /// It can get larger than this if its last command has many rows.
+    /// Number of rows after which a batch is closed. Its last command may make it larger.
     pub batch_rows: usize,
     /// What happens to the commands of clients while the store on disk is broken.
     pub on_failure: OnFailure,
@@ -142,23 +138,20 @@ impl Options {
 /// What a client gets if it wants to change something while the store on disk is broken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum OnFailure {
-    /// While the store is broken, clients get an error for every change. So a success always means that the change has
-    /// been stored.
+    /// The client gets an error. So a success always means that the change has been stored.
     #[default]
     Refuse,
-    /// While the store is broken, changes take effect in memory, and clients get a success. These changes are lost if
-    /// the node stops before the store works again.
+    /// The change takes effect in memory. It is lost if the node stops before the store works again.
     Memory,
 }
 
-/// A function that is called with every change of the registry, in order, after the change has taken effect and before
-/// it is acknowledged. It runs on the thread that carries out all changes, so it must not block.
+/// Is called with all changes in order, after they have taken effect and before they are acknowledged. It runs on the
+/// committer, so it must not block.
 pub type Listener = Box<dyn Fn(&[Change]) + Send>;
 
 struct Request {
     command: Command,
-    /// Time at which a node received the request, and the number of that node. If two requests change the same
-    /// instance, the one with the later stamp wins.
+    /// When and at which node the request has arrived. Of two changes of an instance, the later one wins.
     stamp: Stamp,
     waiter: Option<Waiter>,
     /// For a command from the Raft log, its position in the log as JSON text. `None` for all other commands.
@@ -182,11 +175,10 @@ enum Message {
     Stop,
 }
 
-/// A function that may take over commands that were sent with [`Commit::post`]. It returns `true` if it has taken over
-/// the command. Otherwise the command is added to the queue as usual.
+/// May take over a command that is sent with [`Commit::post`]. If it returns `false`, the command is queued.
 pub type Interceptor = Box<dyn Fn(&Command) -> bool + Send + Sync>;
 
-/// A handle for sending commands to the committer, the thread that carries out all changes. It is cheap to clone.
+/// A handle for sending commands to the committer. It is cheap to clone.
 #[derive(Clone)]
 pub struct Commit {
     queue: SyncSender<Message>,
@@ -211,21 +203,15 @@ impl Commit {
         self.run_stamped(command, self.time.stamp()).await
     }
 
-    /// Carries out a command whose stamp (time and receiving node) was set earlier. That is the case if another node
-    /// has received the request, or if this node has first tried to forward it to another node.
-    ///
-    /// If a request with a later stamp has already changed the instance, this command has no effect on it. The caller
-    /// gets a success nevertheless.
+    /// Carries out a command that has got its stamp earlier, for example on another node. If a request with a later
+    /// stamp has already changed the instance, the command succeeds without an effect on it.
     pub async fn run_stamped(&self, command: Command, stamp: Stamp) -> Result<Outcome> {
         self.enqueue(command, stamp)?.await
     }
 
-    /// Adds `command` to the queue, and returns a future for the outcome. The committer carries out commands in the
-    /// order in which they were added. So a caller that needs a certain order can add several commands while it holds a
-    /// lock, and wait for the outcomes later.
-    ///
-    /// # Errors
-    /// [`Error::Limit`] if the queue is full.
+    /// Adds `command` to the queue, and returns a future for the outcome. Commands take effect in the order of the
+    /// queue, so a caller can add several under a lock, and wait later. Fails with [`Error::Limit`] if the queue is
+    /// full.
     pub fn enqueue(
         &self,
         command: Command,
@@ -246,16 +232,12 @@ impl Commit {
         Ok(answer)
     }
 
-    /// Returns this node's copy of the cluster clock. The nodes adopt later times from each other. So the times of this
-    /// clock show which of two changes was later, even if different nodes received them.
+    /// Returns this node's copy of the cluster clock, which gives out the stamps.
     pub fn time(&self) -> &ClusterTime {
         &self.time
     }
 
-    /// Adds `command` to the queue and doesn't wait for the outcome.
-    ///
-    /// # Errors
-    /// [`Error::Limit`] if the queue is full.
+    /// Like [`enqueue`](Self::enqueue), but with a new stamp, and nobody waits for the outcome.
     pub fn post(&self, command: Command) -> Result<()> {
         if self.interceptor.get().is_some_and(|takes| takes(&command)) {
             return Ok(());
@@ -263,20 +245,11 @@ impl Commit {
         self.send(Request { author: self.author.clone(), ..Request::new(command, self.time.stamp()) })
     }
 
-    /// Carries out a command from the Raft log, which must succeed on every node. This method returns as soon as the
-    /// command is in the queue. It returns a future for the outcome, so the caller can send several commands before it
-    /// waits for the first outcome.
+    /// Queues a command from the Raft log, and returns a future for its outcome. Fails if the node is stopping.
     ///
-    /// Such a command differs from others in three ways. If the queue is full, the command waits instead of failing. It
-    /// takes effect in memory even while the store on disk is broken. And it only reads data that Raft replicates, so
-    /// that all nodes come to the same result.
-    ///
-    /// `position` is the position of the command in the Raft log. It is stored together with the changes of the command
-    /// (see [`Settings::agreed`](crate::registry::Settings::agreed)). So a node that restarts neither skips nor repeats
-    /// a command.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] if the node is stopping.
+    /// Such a command must have the same result on every node. So it waits while the queue is full, takes effect even
+    /// while the store is broken, and only reads data that Raft replicates. Its `position` in the Raft log is stored
+    /// with its changes, so a node that restarts neither skips nor repeats it.
     pub async fn run_agreed(
         &self,
         command: Command,
@@ -304,7 +277,7 @@ impl Commit {
         let _ = self.interceptor.set(interceptor);
     }
 
-    /// Returns the state and the counters of the thread that carries out all changes.
+    /// Returns the state and the counters of the committer.
     pub fn status(&self) -> &Status {
         &self.status
     }
@@ -320,10 +293,9 @@ impl Commit {
         let _ = self.queue.send(Message::EndDowntime);
     }
 
-    /// Stops the thread that carries out all changes, after it has carried out the commands in the queue. The thread
-    /// also closes the store on disk.
+    /// Stops the committer, which first carries out the commands in the queue and closes the store.
     pub fn stop(&self) {
-        // Sending only fails if the thread has already ended. Then there is nothing to do.
+        // Sending only fails if the thread has already ended.
         let _ = self.queue.send(Message::Stop);
     }
 
@@ -344,8 +316,7 @@ impl Commit {
 
 /// Returns the error that `command` would cause if it were carried out now. The command is not carried out.
 pub fn check(registry: &Registry, command: &Command) -> Result<()> {
-    // The last argument is the current time. Only commands with data from other nodes need it, and they are never
-    // checked here.
+    // Only commands with data from other nodes need the time, and they are never checked here.
     resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0).map(drop)
 }
 
@@ -359,12 +330,11 @@ fn stopping() -> Error {
     Error::Unavailable("the node is stopping".into())
 }
 
-/// The result of [`start`]: the running committer, which carries out all changes, and what it has read from the disk.
+/// The running committer, and what it has read from the disk.
 pub struct Started {
     /// Handle for sending commands.
     pub commit: Commit,
-    /// The thread that carries out all changes. It ends after [`Commit::stop`]. Its result is an error if the last
-    /// changes could not be stored.
+    /// The committer. It ends after [`Commit::stop`], with an error if the last changes could not be stored.
     pub thread: JoinHandle<Result<()>>,
     /// What the node found on disk when it started.
     pub restored: RestoreReport,
@@ -372,8 +342,7 @@ pub struct Started {
     pub stats: Arc<StoreStats>,
 }
 
-/// Reads the registry from the disk and starts the committer, the thread that carries out all changes. `registry` must
-/// be empty. `progress` is called from time to time while the data are read.
+/// Restores the empty `registry`, calling `progress` from time to time, and starts the committer.
 ///
 /// # Errors
 /// [`Error::Setup`] if the data folder can't be used or the thread can't be started.
@@ -433,8 +402,7 @@ pub(crate) fn start_feeding(
     Ok(Started { commit, thread, restored, stats })
 }
 
-/// Reports a failure when the thread that carries out all changes panics. Without this thread, nothing can be written
-/// any more. So the node must no longer report that it is ready.
+/// Reports a failure when the committer panics, so that the node is no longer ready.
 struct Alarm(Arc<Status>);
 
 impl Drop for Alarm {
@@ -456,13 +424,11 @@ struct Committer {
     time: Arc<ClusterTime>,
     requests: Receiver<Message>,
     status: Arc<Status>,
-    /// A message that was taken from the queue while other commands were being collected for a write to disk. It has to
-    /// wait until they have been written, for example because it depends on their changes.
+    /// A message that has left the queue, but has to wait for the next batch.
     held: Option<Message>,
     /// Time of the next attempt to replace a broken store, and the pause before it. `None` while the store works.
     retry: Option<(Instant, Duration)>,
-    /// The rows that still have to be copied during a compaction, which copies all current rows to a new store. `None`
-    /// if no compaction is running.
+    /// The rows that a running compaction has yet to copy.
     compaction: Option<RowCursor>,
 }
 
@@ -499,10 +465,8 @@ impl Committer {
         self.close_store()
     }
 
-    /// Lets other threads run as long as they add commands to the queue.
-    ///
-    /// A sync to disk takes the same time for one command as for many. So it is worth waiting a moment for commands
-    /// that are about to arrive. If no further commands arrive, this method returns at once.
+    /// Lets other threads run as long as they add commands to the queue, because a sync takes the same time for one
+    /// command as for many.
     fn yield_to_senders(&self) {
         let mut waiting = self.status.queue_len();
         for _ in 0..MAX_YIELDS {
@@ -515,8 +479,7 @@ impl Committer {
         }
     }
 
-    /// Takes commands from the queue and puts them into a batch, a group of commands that are written to disk together.
-    /// This ends when the queue is empty, when the batch is full, or when a command depends on changes of this batch.
+    /// Takes commands until the queue is empty, the batch is full, or a command depends on an earlier one of the batch.
     fn collect(&mut self, first: Box<Request>) -> Batch {
         let mut batch = Batch::default();
         let mut next = Some(first);
@@ -576,8 +539,7 @@ impl Committer {
         let Effects { changes, answers, unstored } =
             batch.apply(&self.registry, now_ms, &stored, &self.status, recorder);
         if let Err(error) = self.store.append_later(&unstored) {
-            // This should never happen. The store only refuses rows that are too large, and the size of each row has
-            // already been checked.
+            // The store only refuses rows that are too large, and their sizes have been checked.
             tracing::error!(%error, "the store refused some rows; these changes are in memory only");
         }
         // The listeners come first, because the next request of a caller could otherwise overtake its change.

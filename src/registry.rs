@@ -118,11 +118,9 @@ pub struct Registry {
     instances: AtomicUsize,
     /// Number of services and clusters that have settings of their own. These settings are stored on disk.
     settings_rows: AtomicUsize,
-    /// The earliest time (Unix ms) that any list of instances may show in its field `lastRefTime`. Clients ignore a
-    /// list with an earlier time than the list they have.
+    /// See [`Registry::raise_ref_floor`].
     ref_floor_ms: AtomicU64,
-    /// When this process began to serve clients, in ms on the clock for heartbeats (`AwakeClock`). This clock stands
-    /// still while the process is suspended. [`Registry::resume`] corrects the time after a suspension.
+    /// When this process began to serve clients. [`Registry::resume`] corrects it after a suspension.
     began_ms: AtomicU64,
     hearing: Hearing,
     leases: Leases,
@@ -150,8 +148,7 @@ impl Registry {
         self.ref_floor_ms.fetch_max(floor_ms, Ordering::Relaxed);
     }
 
-    /// Returns the earliest time that a list of instances may show in its JSON field `lastRefTime`, in Unix ms. Clients
-    /// ignore a list with an earlier time than the list they have.
+    /// Returns the earliest `lastRefTime` that a list of instances may show, in Unix ms.
     pub fn ref_floor_ms(&self) -> u64 {
         self.ref_floor_ms.load(Ordering::Relaxed)
     }
@@ -289,8 +286,7 @@ impl Registry {
         std::iter::from_fn(move || cursor.next(self))
     }
 
-    /// Number of entries that must be on disk: instances (also those that were removed lately), settings and
-    /// subscriptions.
+    /// Returns the number of [rows](Self::rows).
     pub fn row_count(&self) -> usize {
         self.other_row_count() + self.configurations.row_count()
     }
@@ -375,15 +371,14 @@ impl Registry {
         &self.hearing
     }
 
-    /// Since when clients have been able to reach this node without a break, in ms on the clock for heartbeats
-    /// (`AwakeClock`). Earlier, the process had not been started, was suspended or accepted no connections.
+    /// Since when clients have been able to reach this node without a break. Earlier, the process had not been started,
+    /// was suspended or accepted no connections.
     pub fn silent_since_ms(&self) -> u64 {
         self.hearing.unbroken_since_ms()
     }
 
-    /// The time from which the silence of a client is measured, in ms on the clock for heartbeats (`AwakeClock`).
-    /// That is its last sign of life plus the pauses of this process since then, and never before its start. For the
-    /// client of another member, the last pulse of that member counts too.
+    /// The time from which the silence of a client is measured: its last sign of life plus the pauses of this process
+    /// since then, and never before its start. For the client of another member, that member's last pulse counts too.
     pub fn silent_from_ms(&self, service: &Service, slot: &Slot) -> u64 {
         let renewed_ms = slot.with(|row| self.renewed_ms(row));
         self.hearing.silent_from_ms(service.heard_ms(slot).max(renewed_ms))

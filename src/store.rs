@@ -160,7 +160,7 @@ impl RowTotals {
     }
 }
 
-/// How safely a batch (rows that are written together) must be stored before the write returns.
+/// How safely a batch must be stored before the write returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WriteLevel {
     /// The operating system has received the batch, so the batch survives if this process is killed. If a power cut
@@ -356,8 +356,7 @@ impl Store {
         Ok(())
     }
 
-    /// All nodes of a cluster share a clock. Stores by how many milliseconds the shared clock is ahead of this
-    /// machine's clock. After a restart, the node continues with the same difference.
+    /// Stores by how many ms the cluster clock is ahead of the system clock, so that the next start goes on from there.
     pub fn note_ahead(&mut self, ahead_ms: u64) {
         if let Some(disk) = self.disk.as_mut().filter(|disk| !disk.is_down) {
             disk.log.note_ahead(ahead_ms);
@@ -510,9 +509,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Fills the new folder of the log. Rows that still wait in memory are written first. If the older folders are
-    /// damaged or may lack data, all `rows` of the node are written too. In this case, the older folders are no longer
-    /// needed. They are removed, or renamed if they are damaged. Returns the path of the first renamed folder.
+    /// Writes what [`Store::try_start_generation`] describes to the generation that has just begun.
     fn fill_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>, StoreError> {
         self.log.append(self.pending.batches())?;
         let mut moved_aside = Vec::new();

@@ -9,8 +9,7 @@ use crate::model::command::Cause;
 use crate::model::{Instance, Row};
 use crate::registry::{Before, Change, Lookup, Registry, Service, Slot};
 
-/// Applies `step`, one of the changes that a command consists of, to the registry. Returns the change that has to be
-/// reported to the health checks, to subscribers and to other nodes. Returns `None` if there is nothing to report.
+/// Applies `step` to the registry, and returns the change for the listeners, if there is one.
 pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Registry, now_ms: u64) -> Option<Change> {
     match step {
         Step::Row { row, found, source } => apply_row(row, found, source, cause, user, registry, now_ms),

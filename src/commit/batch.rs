@@ -20,8 +20,7 @@ use crate::model::settings::{Setting, SettingKey};
 use crate::registry::{Change, Registry};
 use crate::store::{Store, StoreError};
 
-/// A group of commands that are written to disk together. It is already known which rows they write, but the rows are
-/// not stored yet.
+/// Commands whose rows are known, but not stored yet.
 #[derive(Default)]
 pub(super) struct Batch {
     entries: Vec<Entry>,
@@ -49,7 +48,7 @@ struct Entry {
     deed: Deed,
 }
 
-/// Result of writing a group of commands to the store on disk.
+/// The result of writing a batch.
 pub(super) enum Stored {
     /// The rows have been stored. The configuration says whether this includes a sync to disk.
     Yes,
@@ -59,16 +58,14 @@ pub(super) enum Stored {
     InMemory,
 }
 
-/// Results of applying a group of commands to the registry, the data in memory.
+/// The results of applying a batch to the registry.
 #[derive(Default)]
 pub(super) struct Effects {
-    /// Changes that have to be reported to health checks, subscribers and other nodes, in the order in which they
-    /// happened.
+    /// The changes for the listeners, in the order in which they happened.
     pub(super) changes: Vec<Change>,
     /// Waiting callers with the outcomes of their commands.
     pub(super) answers: Vec<(Waiter, Result<Outcome>)>,
-    /// Rows that have taken effect in memory although the store on disk is broken. They must be written later, in this
-    /// order.
+    /// Rows that have taken effect although the store is broken. They must be written later, in this order.
     pub(super) unstored: Vec<Row>,
 }
 
@@ -106,8 +103,7 @@ impl Entry {
     }
 }
 
-/// Returns whether the command is meant to change only the memory and not the disk. That is the case for switches that
-/// an operator changes for debugging.
+/// Whether the command changes switches for debugging, which are not stored.
 fn is_for_memory(command: &Command) -> bool {
     matches!(command, Command::Switch(SwitchChange { debug: true, .. }))
 }
@@ -137,8 +133,7 @@ fn decide(step: &Step) -> bool {
 }
 
 impl Batch {
-    /// Returns whether `command` has to wait for the next batch, because it reads or writes data that this batch
-    /// changes.
+    /// Whether `command` has to wait for the next batch, because it reads or writes data that this one changes.
     pub(super) fn conflicts_with(&self, command: &Command) -> bool {
         !self.entries.is_empty() && self.footprint.conflicts_with(command)
     }

@@ -22,8 +22,7 @@ pub struct Done {
     pub outcome: Result<Outcome>,
 }
 
-/// Carries out `command`. `now_ms` is the current time of the `AwakeClock`, the clock for heartbeats, and `stamp` is
-/// the time at which the client sent its request.
+/// Carries out `command` when the `AwakeClock` shows `now_ms`.
 pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u64) -> Done {
     run(registry, Request::new(command, stamp), now_ms, None)
 }
@@ -52,8 +51,7 @@ fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Reco
     Done { rows, changes, outcome }
 }
 
-/// Fills an empty registry with stored rows, as at the start of a node. `now_ms` is the current time of the
-/// `AwakeClock`, the clock for heartbeats. Returns the latest time of any request that changed these rows.
+/// Fills an empty registry with stored rows, as at a start. Returns the time of their latest stamp in µs.
 pub fn restore(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
     let last_us = restore::apply_rows(registry, rows, now_ms);
     restore::assume_health(registry, now_ms, |_, _| restore::Assumed::Healthy);

@@ -19,10 +19,8 @@ use crate::model::fact::Fact;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::is_cluster_name;
 
-/// The data that the commands of a batch read or write. A batch is a group of commands that are written to disk
-/// together. If a further command reads or writes any of these data, it has to wait for the next batch.
-///
-/// Only hashes of the keys are kept. If two different keys have the same hash, a command may wait unnecessarily.
+/// The data that the commands of a batch read or write. Only hashes of the keys are kept, so a command may rarely wait
+/// without need.
 #[derive(Default)]
 pub(super) struct Footprint {
     instances: Hashes,
@@ -152,8 +150,7 @@ impl Footprint {
         }
     }
 
-    /// Records which data `command` reads and writes. A later command that needs the same data has to wait for the next
-    /// batch.
+    /// Records which data `command` reads and writes.
     pub(super) fn add(&mut self, command: &Command) {
         match reach(command) {
             Reach::Instance(key) => self.touch(key),

@@ -5,7 +5,7 @@
 //! contains all properties of the instance. So the other properties are read from the registry.
 //!
 //! These data can't change before the steps are applied. A command that would change them has to wait until then (see
-//! [`footprint`](super::footprint)).
+//! [`footprint`](super::footprint)). All times in ms are those of the `AwakeClock`.
 
 mod account;
 mod configuration;
@@ -37,14 +37,11 @@ const GROWTH_BYTES: usize = 64;
 
 /// One step of a command that is being carried out.
 pub(super) enum Step {
-    /// Writes a row to disk and then applies it to the registry, which holds all data in memory.
+    /// Writes a row to disk and then applies it to the registry.
     Row {
-        /// The row to write. A row can also say that something has been removed.
         row: Row,
-        /// If `row` contains an instance, this is the place of the instance in the registry. It can be left empty. The
-        /// instance is then looked up when the row is applied.
+        /// The place of the row's instance in the registry. If it is empty, the instance is looked up later.
         found: Lookup,
-        /// Where the change comes from.
         source: Source,
     },
     /// Creates a service in memory. It isn't written to disk.
@@ -54,9 +51,7 @@ pub(super) enum Step {
     CleanClusters(ServiceKey, HashSet<Arc<str>>),
     /// Reports an instance to the health checks, to subscribers and to other nodes, although it hasn't changed.
     NotifyInstance {
-        /// The service of the instance.
         service: Arc<Service>,
-        /// The place of the instance in the registry.
         slot: Arc<Slot>,
         /// Whether the request counts as a heartbeat of the client.
         renew: bool,
@@ -68,25 +63,19 @@ pub(super) enum Step {
     /// Changes the health of an ephemeral instance. This isn't written to disk. After a restart, heartbeats show again
     /// which instances are healthy.
     SetHealth {
-        /// The service of the instance.
         service: Arc<Service>,
-        /// The place of the instance in the registry.
         slot: Arc<Slot>,
-        /// The new health.
         healthy: bool,
-        /// Time of the last heartbeat that was known when this change was planned, in ms on the `AwakeClock` (the clock
-        /// for heartbeats). If a later heartbeat has arrived since then, the instance doesn't become unhealthy.
+        /// The last heartbeat when this step was planned. After a later one, the instance stays healthy.
         last_beat_ms: u64,
     },
     /// Ends the presumption that an instance is dead, because its client is back. This isn't written to disk.
     Revive(Arc<Service>, Arc<Slot>),
     /// Takes an unhealthy instance of this service out of the lists of clients, because it is presumed dead now.
     Conceal(Arc<Service>),
-    /// Records that the client of this instance is alive, because it has registered the instance again. This isn't
-    /// written to disk.
+    /// Records that the client is alive, because it has registered the instance again. This isn't written to disk.
     Renew(Arc<Slot>),
-    /// Records that another node received a heartbeat for this instance. The number is the time of that heartbeat, in
-    /// ms on the `AwakeClock` (the clock for heartbeats). This isn't written to disk.
+    /// Records that another node has received a heartbeat at this time. This isn't written to disk.
     RecordBeat(Arc<Slot>, u64),
 }
 
@@ -95,25 +84,21 @@ pub(super) enum Step {
 pub(super) enum Source {
     /// A client or an operator has sent a request. It counts as a heartbeat if `renew` is true.
     Request { renew: bool },
-    /// This node has removed the instance or made it unhealthy, because no heartbeat has arrived since `last_beat_ms`
-    /// (in ms on the `AwakeClock`, the clock for heartbeats).
+    /// This node has removed the instance or made it unhealthy, because no heartbeat has come since `last_beat_ms`.
     Silence { last_beat_ms: u64 },
     /// The instance in the row already has the right version, usually because it comes from another node.
     Peer {
-        /// Time of the client's last heartbeat, in ms on the `AwakeClock` (the clock for heartbeats), or 0 if none is
-        /// known.
+        /// The time of the client's last heartbeat, or 0 if none is known.
         heard_ms: u64,
     },
 }
 
 impl Step {
-    /// Creates a step that writes `row` to disk and then applies it to the registry, which holds all data in memory.
     fn row(row: Row) -> Self {
         Step::Row { row, found: Lookup::default(), source: Source::Request { renew: false } }
     }
 
-    /// Creates a step that changes only the health of an instance. Returns `None` if the instance already has this
-    /// health.
+    /// Creates a step that changes only the health of an instance, unless it has that health already.
     fn health(found: Lookup, healthy: bool) -> Option<Self> {
         let Lookup { service: Some(service), slot: Some(slot) } = found else { return None };
         let before = slot.instance();
@@ -159,7 +144,7 @@ impl Step {
     }
 }
 
-/// The steps that carry out a command, for example "write this row", and the answer for its caller.
+/// The steps that carry out a command, and the answer for its caller.
 pub(super) struct Resolved {
     /// The steps in the order in which they have to be applied.
     pub(super) steps: Vec<Step>,
@@ -173,16 +158,13 @@ impl Resolved {
         Self { steps: Vec::new(), outcome: Ok(Outcome::Done) }
     }
 
-    /// Creates the result for a command that is carried out by `steps`. The caller must know that all rows in these
-    /// steps are small enough for the store, because this function doesn't check their size.
+    /// Like [`steps`](Self::steps), for rows that are known to be small enough.
     fn unchecked(steps: impl IntoIterator<Item = Step>) -> Self {
         Self { steps: steps.into_iter().collect(), ..Self::nothing() }
     }
 
-    /// Creates the result for a command that is carried out by `steps`.
-    ///
-    /// # Errors
-    /// [`Error::Input`] if a row is too large for the store. Repeating the command doesn't help then.
+    /// Fails with [`Error::Input`] if a row is too large for the store, because repeating the command doesn't help
+    /// then.
     fn steps(steps: Vec<Step>) -> Result<Self> {
         for step in &steps {
             if let Step::Row { row, .. } = step {
@@ -218,9 +200,8 @@ fn check_row(row: &Row) -> Result<()> {
     })
 }
 
-/// Finds the steps that carry out `command`, without changing anything yet. `now_ms` is the current time of the
-/// `AwakeClock`, the clock for heartbeats. An error means that the command is not possible, for example because a
-/// service is unknown.
+/// Finds the steps that carry out `command`, without changing anything yet. An error means that the command is not
+/// possible, for example because a service is unknown.
 pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now_ms: u64) -> Result<Resolved> {
     let registry = visible.registry;
     match command {

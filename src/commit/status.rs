@@ -1,5 +1,4 @@
-//! Counts the commands that the committer carries out, and records whether it still works. The committer is the thread
-//! that carries out all changes. The metrics and the health check of the node show this information.
+//! Counts the commands of the committer, and records whether it still works, for the metrics and the probes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,8 +49,7 @@ pub(super) fn name(command: &Command) -> &'static str {
     }
 }
 
-/// State and counters of the committer, the thread that carries out all changes. The committer updates them, and any
-/// thread can read them at any time.
+/// The state and the counters of the committer. Any thread can read them at any time.
 #[derive(Debug)]
 pub struct Status {
     failure: RwLock<Option<Arc<str>>>,
@@ -93,14 +91,12 @@ impl Status {
         self.failures.load(Ordering::Relaxed)
     }
 
-    /// Returns a counter that shows whether the committer (the thread that carries out all changes) is still running.
-    /// The committer increases the counter at least every 100 ms, even without any commands. If the counter stands
-    /// still for much longer, the disk is slow or the thread hangs.
+    /// Returns a counter that the committer increases at least every 100 ms, even without commands. If it stands still
+    /// for much longer, the disk is slow or the thread hangs.
     pub fn turns(&self) -> u64 {
         self.turns.load(Ordering::Relaxed)
     }
 
-    /// Records that the thread that carries out all changes is still working.
     pub(super) fn count_turn(&self) {
         self.turns.fetch_add(1, Ordering::Relaxed);
     }
@@ -124,8 +120,7 @@ impl Status {
         self.commands.lock().iter().map(|((command, result), count)| (*command, *result, *count)).collect()
     }
 
-    /// Returns the distribution of batch sizes. A batch is a group of commands that are written to disk together, and
-    /// its size is the number of these commands.
+    /// Returns the distribution of the number of commands in a batch.
     pub fn batches(&self) -> Spread {
         self.batches.spread()
     }

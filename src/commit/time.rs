@@ -10,8 +10,7 @@ use crate::os::clock::wall_now_us;
 /// The clock is never further behind the date than this many µs.
 const MAX_LAG_US: u64 = 1_000_000;
 
-/// The clock that all nodes of a cluster share. It wraps a [`ClusterClock`] and passes it the time of the system's
-/// monotonic clock. Several threads can use it at the same time.
+/// This node's copy of the cluster clock. Several threads can use it at the same time.
 #[derive(Debug)]
 pub struct ClusterTime {
     clock: ClusterClock,
@@ -72,8 +71,7 @@ impl ClusterTime {
         stamp_ms.saturating_sub(self.now_us().saturating_sub(super::date_us()) / 1_000)
     }
 
-    /// Returns how many whole ms this clock is ahead of the system clock. A difference arises when this clock adopts a
-    /// later time from another node.
+    /// Returns how many whole ms this clock is ahead of the system clock, because it has adopted later times.
     pub(super) fn ahead_ms(&self) -> u64 {
         // The system clock is read last, so that the time between the readings never counts as a lead.
         self.now_us().saturating_sub(wall_now_us()) / 1_000

@@ -284,8 +284,7 @@ impl Slot {
         self.last_beat.fetch_update(Ordering::Relaxed, Ordering::Relaxed, change)
     }
 
-    /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). It is 0 if there was none since the
-    /// start.
+    /// Time of the last heartbeat, or 0 if there was none since the start.
     pub fn last_beat_ms(&self) -> u64 {
         self.last_beat.load(Ordering::Relaxed) & TIME
     }

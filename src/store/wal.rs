@@ -74,18 +74,15 @@ enum OlderGenerations {
     Damaged,
 }
 
-/// A log to which batches (groups of rows that are stored together) can be written. After an
-/// error the log refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
+/// An open log. After an error it refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
 #[derive(Debug)]
 pub(super) struct Wal {
     folder: DataDir,
-    /// The database to which batches are written. It is `None` until [`begin_generation`](Self::begin_generation) is
-    /// called, and again after a failure.
+    /// The generation that is being written. It is `None` until one has begun, and after a failure.
     engine: Option<Engine>,
-    /// Number of the first batch in the folder to which the log writes now. A batch is a group of data that are written
-    /// together. The folder is named after this number, for example `store-000058`.
+    /// The number of the first batch in that generation.
     first: u64,
-    /// Batches of data are numbered. This is the number that the next one will get.
+    /// The number that the next batch will get.
     next: u64,
     /// Number of the last batch that is certain to have reached the operating system.
     last: u64,
@@ -151,8 +148,7 @@ impl Wal {
         Ok((log, found))
     }
 
-    /// Begins a new generation, which is a new folder with an empty database. The log accepts batches from then on.
-    /// This is necessary after each start and after each failure. It fails while another store is in the folder, or
+    /// Makes the log accept batches, after a start or a failure. This fails while another store is in the folder, or
     /// its disk is away.
     pub(super) fn begin_generation(&mut self) -> Result<(), StoreError> {
         self.close_generation();
@@ -265,14 +261,12 @@ impl Wal {
         Ok(())
     }
 
-    /// Whether the log accepts batches. After a failed write it doesn't, until
-    /// [`begin_generation`](Self::begin_generation) has succeeded.
+    /// Whether the log accepts batches.
     pub(super) fn is_writable(&self) -> bool {
         self.engine.is_some()
     }
 
-    /// Notes that the older files of the log may have lost some data. [`needs_copy`](Self::needs_copy) then returns
-    /// true.
+    /// Notes that the older generations may have lost data.
     pub(super) fn mark_doubtful(&mut self) {
         self.older = self.older.max(OlderGenerations::Doubtful);
     }
@@ -289,8 +283,7 @@ impl Wal {
         let _ = self.close_on_error(Err("failed as asked".into()));
     }
 
-    /// Whether the older files of the log may have lost some data. If so, the caller must write all data again to the
-    /// newest file.
+    /// Whether the older generations may have lost data, so that the caller must write all data again.
     pub(super) fn needs_copy(&self) -> bool {
         self.older != OlderGenerations::Sound
     }
@@ -355,9 +348,7 @@ impl Wal {
     /// # Errors
     /// The reason why the tail or `CURRENT` can't be written. Nothing has been removed then.
     pub(super) fn drop_older(&mut self, first: u64, wall_now_ms: u64) -> Result<Vec<PathBuf>, StoreError> {
-        // The older folders will be removed now, so the newest folder will have the only copy of the data. First sync
-        // the file `tail`, which holds the number of the last batch. If this copy loses batches, the next start then
-        // notices it.
+        // The newest generation is about to be the only copy, so the next start must notice if it loses batches.
         self.sync_tail();
         let shorter = self.list.beginning_at(first);
         let longer = std::mem::replace(&mut self.list, shorter);
@@ -387,8 +378,7 @@ impl Wal {
         Ok(aside)
     }
 
-    /// Gives up the newest folder of the log and all batches in it. This is called when the valid data couldn't be
-    /// copied to it. The older folders then remain in use.
+    /// Gives up the newest generation and all its batches. The older ones remain in use.
     pub(super) fn abandon_generation(&mut self) {
         self.engine = None;
         self.last = self.first - 1;
@@ -396,7 +386,7 @@ impl Wal {
         self.discard_uncertain();
     }
 
-    /// Returns the total size of the log's files in bytes, and the number of folders in which they are.
+    /// Returns the size of the log's files in bytes, and the number of its generations.
     pub(super) fn size(&self) -> (u64, usize) {
         (self.folder.file_bytes(), self.folder.generations().map_or(0, |generations| generations.len()))
     }

@@ -4,6 +4,9 @@
 //! that it owns with every peer every few seconds. [`message`](crate::cluster::message) shows the steps of a
 //! comparison. Neither node is right by definition: for each instance, both nodes keep the later version.
 //!
+//! A service goes by its *number*, the hash of its name, which also puts it into one of the *buckets*. The nodes first find
+//! the buckets that differ, then the services in them, and then the instances.
+//!
 //! A comparison also tells the peers which clients are alive. Only the owner of a service receives the heartbeats of
 //! clients, but every node has to know when a client stops. If the owner and a peer have equal data, the peer concludes
 //! that the owner has received recent heartbeats for all healthy instances. The owner names the exceptions explicitly.
@@ -27,17 +30,14 @@ use crate::registry::{Service, digest};
 /// late instances, at about 25 bytes each. The limit is high, because clients that send a heartbeat only every 10 s are
 /// often late. If there are even more, this node itself was probably paused.
 const MAX_LATE: usize = 100_000;
-/// To compare their data, two nodes divide all services into groups ("buckets") and first find the buckets that differ.
-/// One message then compares the services in up to this number of buckets.
+/// One message compares the services in up to this number of buckets.
 const MAX_OPENED: usize = 64;
 /// The largest number of services whose instances are compared with one message. For each message, both nodes have to
 /// search all of their services, so a message should cover many.
 const MAX_SERVICES: usize = 20_000;
-/// One message compares the instances of several services. When it contains this number of instances, no further
-/// service is added to it.
+/// No further service is added to a message that compares this number of instances.
 const MAX_DIGESTS: usize = 50_000;
-/// If a peer lacks instances of several services, this node sends them in one message. When the message reaches this
-/// approximate size in bytes, no further service is added to it.
+/// No further service is added to a message whose instances have about this size in bytes.
 const MAX_BYTES: usize = 4 << 20;
 /// The approximate size limit in bytes for the instances of a single service in one message. Instances that don't fit
 /// are sent after the next regular comparison of the nodes' data. The limit is half of the largest message, because
@@ -45,30 +45,24 @@ const MAX_BYTES: usize = 4 << 20;
 const MAX_SERVICE_BYTES: usize = encoding::MAX_BYTES / 2;
 /// The approximate size in bytes of an encoded instance without its names and metadata.
 const FACT_BYTES: usize = 100;
-/// When a node starts, it asks its peers for data. If a peer had no data or didn't answer, the node asks it again after
-/// this time.
+/// A starting node asks a peer again after this time, if it had no data or didn't answer.
 const START_RETRY_MS: u64 = 200;
 
 /// A running comparison of this node's data with those of a peer.
 pub(super) struct Round {
     share: Share,
-    /// Groups of services ("buckets") for which this node and the peer have different data. The services in these
-    /// groups have not been compared one by one yet.
+    /// The buckets that differ, and whose services have not been compared yet.
     buckets: Vec<u16>,
-    /// Services for which this node and the peer still have different data. Each number is the hash of a service's
-    /// name.
+    /// The numbers of the services that still differ.
     services: Vec<u64>,
 }
 
 impl Round {
-    /// Creates a comparison of this node's data with those of a peer. `share` selects the services to compare.
     pub(super) fn of(share: Share) -> Self {
         Self { share, buckets: Vec::new(), services: Vec::new() }
     }
 }
 
-/// For comparisons between nodes, services are divided into groups ("buckets"). Returns the index of the bucket to
-/// which a service belongs. `number` is the hash of the service's name.
 fn bucket(number: u64) -> usize {
     (number % BUCKETS as u64) as usize
 }
@@ -77,8 +71,7 @@ fn is_in(share: Share, service: &Service) -> bool {
     share.of == 1 || hash(&service.key().name) % share.of.max(1) == share.member
 }
 
-/// Returns one checksum for each bucket, which is a group of services. It is the sum of the hashes of these services.
-/// If two nodes get the same checksum, they have the same data about all services in the bucket.
+/// Returns one checksum for each bucket. If two nodes get the same one, they agree about all services in it.
 fn sums(services: &[Arc<Service>]) -> Vec<u64> {
     let mut sums = vec![0_u64; BUCKETS];
     for service in services {
@@ -210,15 +203,13 @@ impl Core {
         self.continue_round(to, round, now);
     }
 
-    /// Interrupts a comparison of data with a peer. It continues when the command with this id has merged the instances
-    /// that the peer has sent.
+    /// Interrupts a round until the command with this id has merged the instances that the peer has sent.
     pub(super) fn continue_round_after(&mut self, id: u64, to: &Arc<str>, round: Round) {
         let epoch = self.peers.get(to).map_or(0, |peer| peer.epoch);
         self.rounds.insert(id, (to.clone(), epoch, round));
     }
 
-    /// Continues to compare this node's data with those of a peer. Sends the next request, or ends the comparison if no
-    /// differences are left.
+    /// Sends the next request of a round, or ends it if no differences are left.
     pub(super) fn continue_round(&mut self, to: &Arc<str>, mut round: Round, now: Now) {
         if !round.services.is_empty() {
             let request = Sync::Repair(self.digests_of(&round.services, now));
@@ -236,8 +227,7 @@ impl Core {
         self.call(to, Request::Sync(request), Purpose::Compare(round));
     }
 
-    /// Ends the comparison of this node's data with those of a peer. `state` says whether it is complete or why it has
-    /// failed.
+    /// Ends a round. `state` says whether it is complete or why it has failed.
     pub(super) fn end_round(&mut self, to: &Arc<str>, state: FirstComparison, now: Now) {
         let pause_ms = if self.has_started() { self.settings.verify_ms } else { START_RETRY_MS };
         let Some(peer) = self.peers.get_mut(to) else { return };
@@ -249,8 +239,7 @@ impl Core {
         }
     }
 
-    /// Returns the services that have instances and belong to one of these buckets (groups of services). `share` can
-    /// limit the result to the services that one member owns.
+    /// Returns the services of `share` that have instances and are in one of these buckets.
     fn services_in(&self, share: Share, buckets: &[u16]) -> Vec<Arc<Service>> {
         let buckets: HashSet<usize> = buckets.iter().map(|bucket| usize::from(*bucket)).collect();
         let mut services = self.services_of_share(share);
@@ -258,8 +247,7 @@ impl Core {
         services
     }
 
-    /// Answers the request [`Sync::Compare`]. Compares the checksums of a peer with this node's data, and returns the
-    /// buckets (groups of services) that differ.
+    /// Answers the request [`Sync::Compare`] with the buckets that differ.
     pub(super) fn answer_sums(&self, share: Share, sums: &[u64], late: Option<&[LateInstance]>, now: Now) -> Answer {
         let mut services = self.services_of_share(share);
         let mine = self::sums(&services);
@@ -277,8 +265,7 @@ impl Core {
         Answer::Differ(differ)
     }
 
-    /// Answers the request [`Sync::Open`], which contains a peer's hashes of single services. Returns the services for
-    /// which this node has a different hash.
+    /// Answers the request [`Sync::Open`] with the services that differ.
     pub(super) fn answer_services(
         &self,
         share: Share,
@@ -296,8 +283,7 @@ impl Core {
         Answer::Services(differ.iter().map(|service| service.number()).chain(theirs.into_keys()).collect())
     }
 
-    /// Finds services by the hashes of their names. The result includes services whose instances have all been removed
-    /// or have expired, as long as this node remembers these instances.
+    /// Finds services by their numbers, also those of which this node only remembers removed or expired instances.
     fn find_services(&self, numbers: impl IntoIterator<Item = u64>) -> HashMap<u64, ServiceKey> {
         let numbers: HashSet<u64> = numbers.into_iter().collect();
         let mut services = self.registry.services();
@@ -307,8 +293,7 @@ impl Core {
         services.chain(remembered.filter(|(number, _)| numbers.contains(number))).collect()
     }
 
-    /// Returns this node's data about all instances of a service, including removed and expired instances that it
-    /// remembers.
+    /// Returns all instances of a service, including the removed and expired ones that this node remembers.
     fn facts_of(&self, key: &ServiceKey, now: Now) -> Vec<Fact> {
         let service = self.registry.find_service(key);
         let listed = service.iter().flat_map(|service| {
@@ -322,8 +307,7 @@ impl Core {
         listed.chain(unlisted.map(|(key, instance)| Fact { key, instance, age_ms: None })).collect()
     }
 
-    /// Returns the digests (hashes) of all instances in some services. `numbers` contains the hashes of the services'
-    /// names. If the digests don't fit into one message, the last services are left out.
+    /// Returns the digests of all instances in these services. Those that don't fit into one message are left out.
     fn digests_of(&self, numbers: &[u64], now: Now) -> Vec<(u64, Vec<InstanceDigest>)> {
         let keys = self.find_services(numbers.iter().take(MAX_SERVICES).copied());
         let mut count = 0;
@@ -399,8 +383,7 @@ impl Core {
         }
     }
 
-    /// Returns the instances that a peer lacks or has in another version. The peer has named them in
-    /// [`Answer::Repaired`], its answer to a request of this node.
+    /// Returns the instances that a peer has asked for in [`Answer::Repaired`].
     fn wanted_facts(&self, wanted: &[(u64, Vec<u64>)], now: Now) -> Vec<Fact> {
         let keys = self.find_services(wanted.iter().map(|(number, _)| *number));
         let mut facts = Vec::new();

@@ -28,8 +28,7 @@ use crate::registry::{Lookup, Registry, fingerprint, is_cluster_name, is_storabl
 use crate::store::check_size;
 
 /// Compares instances that another node has sent with those in the registry. Returns the steps that store the newer
-/// ones. Instances with invalid names and instances that are too large for the store are ignored. `now_ms` is the
-/// current time of the `AwakeClock`, the clock for heartbeats.
+/// ones. Instances with invalid names and instances that are too large for the store are ignored.
 pub(super) fn merge(registry: &Registry, facts: &Facts, now_ms: u64) -> Resolved {
     let is_new = |key: &&ServiceKey| is_storable_name(&key.name) && registry.find_service(key).is_none();
     let services = facts.services.iter().filter(is_new).cloned().map(Step::CreateService);
@@ -289,8 +288,7 @@ impl Merger<'_> {
     }
 }
 
-/// Returns the time of the client's last heartbeat, in ms on the `AwakeClock` (the clock for heartbeats), or 0 if none
-/// is known.
+/// Returns the time of the client's last heartbeat, or 0 if none is known.
 fn heard_ms(found: &Lookup) -> u64 {
     found.service.as_ref().zip(found.slot.as_ref()).map_or(0, |(service, slot)| service.heard_ms(slot))
 }

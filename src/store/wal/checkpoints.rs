@@ -87,8 +87,7 @@ impl Wal {
         is_at_rest
     }
 
-    /// All nodes of a cluster share a clock. `ahead_ms` says by how many milliseconds the shared clock is ahead of this
-    /// machine's clock. The number is written to disk together with the next update of the file `tail`.
+    /// Says for the next checkpoint by how many ms the cluster clock is ahead of the system clock.
     pub(in crate::store) fn note_ahead(&mut self, ahead_ms: u64) {
         self.checkpoint.ahead_ms = ahead_ms;
     }

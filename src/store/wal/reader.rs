@@ -4,9 +4,9 @@
 //! panicked 130 times and silently lost rows the other 30 times (`spec/reliability.md` 0.4). It also overwrites
 //! everything that it doesn't understand.
 //!
-//! So nacre reads the files itself. Every record starts with a magic number, names its batch and has a
-//! checksum. The reader searches a file for magic numbers, sorts the records by batch number, and reads them in that
-//! order. sled moves its pages around, so the file may contain a record several times; any intact copy is used.
+//! So nacre reads the files itself. A batch is stored as one or more *records*, its parts. Each starts with a magic number,
+//! names its batch and has a checksum. The reader searches a file for magic numbers, and reads the records in the order of
+//! their batches. sled moves its pages around, so the file may contain a record several times; any intact copy is used.
 //!
 //! The start of a node, `nacre store verify` and the backup of a running node all use this reader. It tolerates that
 //! another process writes to the file at the same time.
@@ -24,13 +24,12 @@ use crate::os::files::{AtOffset, is_bad_block};
 use crate::store::StoreError;
 use crate::store::datadir::Source;
 
-/// A file is first searched for records, which are the stored pieces of data. The search reads this many bytes at once.
+/// The search for records reads this many bytes at once.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Number of bytes that are loaded from a file at once to read a record (a stored piece of data). A record is much
-/// smaller, but the loaded bytes usually contain the next records too.
+/// This many bytes are loaded to read a record, because they usually contain the next records too.
 const WINDOW_BYTES: usize = 256 << 10;
 
-/// A range of batches (groups of rows) that were stored but can't be read any more.
+/// A range of batches that were stored but can't be read any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::store) struct LostBatches {
     /// Number of the first lost batch; `last` is the number of the last one.
@@ -57,8 +56,7 @@ pub(in crate::store) struct ReadResult {
     pub(in crate::store) lost: Vec<LostBatches>,
 }
 
-/// A position in a file at which a record (a stored part of a batch) seems to begin. The record's checksum is verified
-/// only when the record is read.
+/// A position in a file at which a record seems to begin. Its checksum is only verified when it is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct RecordPosition {
     batch: u64,
@@ -67,8 +65,7 @@ struct RecordPosition {
     at: u64,
 }
 
-/// All records found in the files of a log, sorted by batch. A large batch consists of several records, which are
-/// called its parts.
+/// All records found in the files of a log, sorted by batch.
 #[derive(Debug)]
 pub(in crate::store) struct Reader {
     files: Vec<File>,
@@ -129,8 +126,7 @@ impl Reader {
         Ok(Self { files, positions, window: Window::default(), level })
     }
 
-    /// Returns the highest batch number in the files, or 0 when they contain no batch. A large batch is stored in
-    /// several parts, and one intact part is enough here.
+    /// Returns the highest number of a batch with an intact record, or 0 if there is none.
     pub(in crate::store) fn last(&mut self) -> u64 {
         let Self { files, positions, window, .. } = self;
         let is_intact = |position: &&RecordPosition| {
@@ -188,9 +184,7 @@ impl ReadResult {
     }
 }
 
-/// Reads a batch (data that were written together) into `bytes`. A large batch is stored in several parts, and sled's
-/// file may contain several copies of each part. `copies` are the positions of all these copies. The first intact copy
-/// of each part is used.
+/// Reads a batch into `bytes`, from the first intact one among the `copies` of each of its parts.
 fn assemble_batch(
     files: &[File],
     copies: &[RecordPosition],

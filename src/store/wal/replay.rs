@@ -13,8 +13,7 @@ use crate::model::Row;
 use crate::store::datadir::DataDir;
 use crate::store::{RowTotals, StoreError, codec, wal};
 
-/// The rows of the log are decoded on one thread and applied on another one. They are sent from one thread to the other
-/// in groups of this size.
+/// Decoded rows are sent to the committer in groups of this size.
 const ROWS_PER_MESSAGE: usize = 1_000;
 
 /// A running replay of the log, which restores the stored rows when the node starts.
@@ -24,7 +23,7 @@ pub(in crate::store) struct Replay {
     /// Number and size of all rows that have been read so far, including rows that are skipped because later ones
     /// replace them.
     pub(in crate::store) totals: RowTotals,
-    /// Number of the last batch (group of rows) that was read; 0 before the first one.
+    /// The number of the last batch that was read, or 0 before the first one.
     pub(in crate::store) last_batch: u64,
     sender: SyncSender<Vec<Row>>,
 }
