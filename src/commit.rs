@@ -488,10 +488,7 @@ impl Committer {
                 self.held = Some(Message::Request(request));
                 break;
             }
-            let visible = match &request.agreed {
-                Some(_) => Visible::agreed(&self.registry),
-                None => Visible::everything(&self.registry).after(&batch.next_ids),
-            };
+            let visible = Visible::of(&request, &self.registry, &batch.next_ids);
             let resolved = resolve::resolve(visible, &request.command, request.stamp, self.clock.now_ms());
             self.status.count_taken();
             let follower = stamp::follower(&request, &self.time);

@@ -179,7 +179,14 @@ impl Registry {
         &self.held
     }
 
-    /// Whether this node is a member of a cluster. It becomes one by [`Unlisted::keep`], before its data are restored.
+    /// Creates the empty registry of a member. It remembers removed instances, so that the peers learn of each removal.
+    pub(crate) fn of_member() -> Self {
+        let registry = Self::default();
+        registry.unlisted.keep();
+        registry
+    }
+
+    /// Whether this node is a member of a cluster.
     pub(crate) fn is_member(&self) -> bool {
         self.unlisted.is_kept()
     }

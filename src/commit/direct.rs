@@ -41,10 +41,10 @@ pub(crate) fn carry_out_into(feed: &super::feed::Feed, registry: &Registry, comm
 }
 
 fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Recorder<'_>>) -> Done {
-    let visible = if request.agreed.is_some() { Visible::agreed(registry) } else { Visible::everything(registry) };
+    let mut batch = Batch::default();
+    let visible = Visible::of(&request, registry, &batch.next_ids);
     let resolved = resolve::resolve(visible, &request.command, request.stamp, now_ms);
     let outcome = resolved.as_ref().map_err(Error::clone).and_then(|resolved| resolved.outcome.clone());
-    let mut batch = Batch::default();
     batch.push(request, resolved, None, registry);
     let rows = batch.rows().cloned().collect();
     let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), recorder).changes;

@@ -115,7 +115,7 @@ impl Parts {
         progress: Box<dyn Fn(Progress)>,
     ) -> Result<Restored> {
         let clock = AwakeClock::starting_at(AWAKE_START_MS);
-        let registry = empty_registry(config);
+        let registry = Arc::new(if config.standalone { Registry::default() } else { Registry::of_member() });
         let audience = Audience {
             health: Inbox::default(),
             push: Push::new(clock.clone(), config.push_allow_client_ip.clone()),
@@ -244,16 +244,6 @@ fn actuator(config: &Config, metrics: Arc<NodeMetrics>) -> Actuator {
     let exposes = |name| config.metrics.exposes(name);
     let collect: Collect = Arc::new(move || metrics.page());
     Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect }
-}
-
-/// Returns an empty registry, into which the stored data will be read. In a cluster, the registry also remembers
-/// removed instances, so that the other nodes learn of each removal.
-fn empty_registry(config: &Config) -> Arc<Registry> {
-    let registry = Registry::default();
-    if !config.standalone {
-        registry.unlisted().keep();
-    }
-    Arc::new(registry)
 }
 
 fn live(config: &Parsed) -> LiveSettings {

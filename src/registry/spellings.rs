@@ -110,8 +110,7 @@ mod tests {
 
     #[test]
     fn an_expired_instance_is_found_but_leaves_a_new_client_its_spelling() {
-        let registry = Registry::default();
-        registry.unlisted().keep();
+        let registry = Registry::of_member();
         let expired = Instance { version: Version::default().flipped(), ..Instance::default() };
         registry.apply(Row::Instance(key_at("[::1]"), Some(Arc::new(expired))), 1, true);
         assert_eq!(registry.key_for_change(key_at("::1")), key_at("[::1]"));

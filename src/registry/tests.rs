@@ -187,8 +187,7 @@ fn without_its_settings_a_service_stays_as_long_as_it_has_instances() {
 
 #[test]
 fn members_remember_and_store_what_is_taken_out_of_lists() {
-    let registry = Registry::default();
-    registry.unlisted().keep();
+    let registry = Registry::of_member();
     let slot = put(&registry, first());
     assert!(matches!(registry.apply(instance_row(first(), tombstone(5)), 9, false), Some(Change::Removed { .. })));
     assert!(slot.is_gone() && registry.find(&first()).is_none() && registry.fact(&first()).unwrap().removed);

@@ -297,11 +297,7 @@ impl Core {
     fn facts_of(&self, key: &ServiceKey, now: Now) -> Vec<Fact> {
         let service = self.registry.find_service(key);
         let listed = service.iter().flat_map(|service| {
-            service
-                .slots()
-                .into_iter()
-                .map(|slot| self.registry.copy_for_peers(service, &slot, now))
-                .collect::<Vec<_>>()
+            service.slots().into_iter().map(move |slot| self.registry.copy_for_peers(service, &slot, now))
         });
         let unlisted = self.registry.unlisted().of(key).into_iter();
         listed.chain(unlisted.map(|(key, instance)| Fact { key, instance, age_ms: None })).collect()

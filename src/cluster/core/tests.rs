@@ -41,8 +41,7 @@ impl Node {
             let extend = Extend { nacre: Some(1), version: Some("1.4.8".into()), ..Default::default() };
             members.note_report(other, extend, 1);
         }
-        let registry = Arc::new(Registry::default());
-        registry.unlisted().keep();
+        let registry = Arc::new(Registry::of_member());
         registry.begin(START_MS);
         for (key, instance) in facts {
             registry.apply(instance_row(key.clone(), instance.clone()), 0, false);

@@ -8,17 +8,16 @@
 
 use std::sync::Arc;
 
+use crate::commit::Request;
 use crate::commit::ids::NextIds;
 use crate::error::{Error, Result};
 use crate::model::{InstanceKey, ServiceKey};
 use crate::registry::{ClusterEntry, Lookup, Registry, Service, Slot};
 
-/// The registry (the data in memory), as far as a command can see it. A command from the Raft log only sees data that
-/// are equal on all nodes.
+/// The registry, as far as a command can see it.
 #[derive(Clone, Copy)]
 pub(in crate::commit) struct Visible<'a> {
-    /// The whole registry. Some of its data can differ between the nodes for a while, and a command from the Raft log
-    /// must not read these. The methods of this type hide them, so use the methods where possible.
+    /// The whole registry. Prefer the methods of this type, which hide what a command must not read.
     pub(super) registry: &'a Registry,
     pub(super) only_agreed: bool,
     /// The ids that earlier commands of the same batch have taken.
@@ -26,21 +25,15 @@ pub(in crate::commit) struct Visible<'a> {
 }
 
 impl<'a> Visible<'a> {
-    /// Creates a view of the whole registry. Don't use it for commands from the Raft log. Every node carries out these
-    /// commands, and they must have the same result everywhere, but parts of the registry can differ between the nodes.
+    /// Creates a view of the whole registry, for a command that is not from the Raft log.
     pub(in crate::commit) fn everything(registry: &'a Registry) -> Self {
         Self { registry, only_agreed: false, next_ids: None }
     }
 
-    /// Creates a view for commands from the Raft log. It only contains the data that are equal on all nodes, so a
-    /// command has the same result on every node.
-    pub(in crate::commit) fn agreed(registry: &'a Registry) -> Self {
-        Self { registry, only_agreed: true, next_ids: None }
-    }
-
-    /// Adds what the earlier commands of a batch have taken.
-    pub(in crate::commit) fn after(self, next_ids: &'a NextIds) -> Self {
-        Self { next_ids: Some(next_ids), ..self }
+    /// Creates the view of a request that follows the commands which have taken `next_ids`.
+    pub(in crate::commit) fn of(request: &Request, registry: &'a Registry, next_ids: &'a NextIds) -> Self {
+        let only_agreed = request.agreed.is_some();
+        Self { registry, only_agreed, next_ids: (!only_agreed).then_some(next_ids) }
     }
 
     pub(super) fn service(self, key: &ServiceKey) -> Option<Arc<Service>> {

@@ -50,8 +50,7 @@ fn fact(ip: &str, (time_us, mark, content): State, age_ms: Option<u64>) -> Fact 
 impl Node {
     /// Creates a node that has been running for `ms` milliseconds.
     fn running_for(ms: u64) -> Self {
-        let registry = Registry::default();
-        registry.unlisted().keep();
+        let registry = Registry::of_member();
         registry.begin(100_000);
         Self { registry, now_ms: 100_000 + ms }
     }
@@ -371,8 +370,7 @@ fn a_node_that_has_just_started_only_believes_the_member_of_a_connected_client()
     let version = Version::new(Stamp { time_us: 5, node: 7 });
     let listed = Instance { version, ..connected_to(7) };
     for (sender, is_listed) in [(8, true), (7, false)] {
-        let registry = Registry::default();
-        registry.unlisted().keep();
+        let registry = Registry::of_member();
         direct::restore(&registry, [instance_row(first(), listed.clone())], 100_000);
         let instance = Arc::new(Instance { version: version.flipped(), ..listed.clone() });
         let mut fact = Fact { key: first(), instance, age_ms: None };

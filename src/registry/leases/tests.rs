@@ -22,8 +22,7 @@ fn put(registry: &Registry, instance: Instance) {
 
 /// Returns a member with one instance of [`NAMED`], after these pulses at 1 s, 2 s and so on.
 fn member(pulses: &[(u32, PulseResult)]) -> Registry {
-    let registry = Registry::default();
-    registry.unlisted().keep();
+    let registry = Registry::of_member();
     put(&registry, instance(NAMED));
     for (second, (peer, result)) in (1..).zip(pulses) {
         registry.note_pulse(*peer, result.clone(), second * 1_000);
