@@ -367,6 +367,24 @@ fn files_and_functions_stay_small() {
 }
 
 #[test]
+fn one_let_binds_one_thing_in_the_core() {
+    let packed = Regex::new(r"(?m)(?:\blet |^ +)\([^=;\n]*,[^=;\n]*\) =\s+\(|\(\w+(?:, \w+)+\): \(").unwrap();
+    let mut faults = Vec::new();
+    for source in sources("src") {
+        if ["commit", "registry", "store::wal", "cluster::core"].iter().any(|module| source.is_in(module)) {
+            let lines = packed.find_iter(&source.text).map(|found| source.text[..found.end()].lines().count());
+            faults.extend(lines.map(|line| format!("{}:{line}", source.file)));
+        }
+    }
+    let examples =
+        ["let (a, mut b) = (1, 2);", "  (a.b, c) =\n (1, 2);", "fn f((a, b): (u8, u8))", "let (a, b) = pair();"];
+    assert_eq!(examples.map(|text| packed.is_match(text)), [true, true, true, false]);
+    // A test may give the cases of its table as tuples.
+    faults.retain(|fault| !fault.contains("/tests"));
+    report("A tuple packs unrelated values. Give each its own `let` or parameter.", &faults);
+}
+
+#[test]
 fn nothing_has_a_vague_name() {
     let vague = |name: &str| name.to_lowercase().split(['_', '-', '.']).any(|word| VAGUE_NAMES.contains(&word));
     let mut faults: Vec<String> = ["src", "tests", "benches"]

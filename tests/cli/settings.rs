@@ -234,6 +234,20 @@ fn the_variables_of_the_image_work() {
 }
 
 #[test]
+fn a_value_that_may_have_swallowed_a_secret_is_masked_and_only_a_sure_one_is_refused() {
+    let swallowing = |name: &str| load(&format!("nacre.backup.dir=copies\\\n{name}=Sesame\n"), &[]);
+    for name in ["db.pwd", "my.token", "api.key", "cloud.credential"] {
+        let config = swallowing(name).unwrap();
+        let dir = config.settings.iter().find(|setting| setting.key.name == "nacre.backup.dir").unwrap();
+        assert_eq!(dir.value(), "(hidden)", "{name}");
+    }
+    let refusal = swallowing("db.password").unwrap_err();
+    assert!(refusal.contains("runs on into a secret") && !refusal.contains("Sesame"), "{refusal}");
+    let wrapped = load("spring.api.token=abc\nOpen.Sesame=x\n", &[]).unwrap();
+    assert_warns(&wrapped, &["line 2: ignored"]);
+}
+
+#[test]
 fn a_property_may_refer_to_the_variable_of_its_own_name() {
     let file = "server.port=${SERVER_PORT:7}";
     assert_eq!([load(file, &[]).unwrap().port, load(file, &[("SERVER_PORT", "8")]).unwrap().port], [7, 8]);

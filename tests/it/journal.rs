@@ -58,7 +58,11 @@ fn every_change_has_its_author_and_each_user_sees_what_they_may_read() {
     let changes = [
         (&site.admin, "POST", "console/namespaces?customNamespaceId=dev&namespaceName=Dev"),
         (&ann, "POST", "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1"),
-        (&ann, "PATCH", "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1&weight=0.5&enabled=false"),
+        (
+            &ann,
+            "PATCH",
+            "ns/instance?namespaceId=dev&serviceName=s&ip=127.0.0.9&port=1&weight=0.5&enabled=false&healthy=false",
+        ),
         (&ann, "PUT", "ns/service?namespaceId=dev&serviceName=s&protectThreshold=0.3"),
         (&ann, "POST", "cs/configs?tenant=dev&group=G&dataId=d&content=secret-text"),
         (&site.admin, "POST", "cs/configs?group=G&dataId=hidden&content=secret-text"),

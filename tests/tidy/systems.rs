@@ -13,6 +13,7 @@ const RULES: &[(&str, &str)] = &[
         "a function of os",
     ),
     (r#"["\s]/(proc|sys)[/"]"#, "os::process::proc_text"),
+    (r"\bUNIX_EPOCH(\.elapsed|\))|\bTimestamp::now\(\)\.as_", "os::clock"),
     (r"\bfs::rename\b", "os::names::rename"),
     (r"\bremove_dir_all\b", "os::names::remove_folder"),
     (r"\bsync_(all|data)\b", "os::sync"),

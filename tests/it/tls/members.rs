@@ -171,6 +171,18 @@ fn members_may_share_one_self_signed_certificate_and_send_nothing_to_one_without
 }
 
 #[test]
+fn a_summary_says_so_if_a_setting_no_longer_works() {
+    let trio = certified(TRUST, &authority());
+    let home = trio.servers[0].home();
+    let flags = nacre::config::Flags { home: Some(home.clone()), ..Default::default() };
+    let config = nacre::config::Config::load(&flags, []).unwrap();
+    assert_eq!(config.summary()[1..], ["logins: off", "TLS: optional, and optional between members"]);
+    fs::remove_file(home.join("conf/trust.pem")).unwrap();
+    let tls = &config.summary()[2];
+    assert!(tls.starts_with("TLS: unknown: ") && tls.contains("nacre.cluster.tls.trust="), "{tls}");
+}
+
+#[test]
 fn settings_that_cannot_work_stop_the_start() {
     for (properties, told) in [
         (TRUST.to_owned(), "unless server.ssl.certificate is set"),
