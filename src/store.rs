@@ -410,9 +410,7 @@ impl Store {
                 self.stats.row_bytes.store(disk.totals.row_bytes(), Relaxed);
             }
         }
-        done.inspect_err(|_| {
-            StoreStats::add(&self.stats.failures, 1);
-        })
+        done.inspect_err(|_| StoreStats::add(&self.stats.failures, 1))
     }
 
     /// Fails like a write if a file of the log has just been found to be gone.

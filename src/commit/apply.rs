@@ -7,7 +7,7 @@ use super::logging;
 use super::resolve::{Source, Step};
 use crate::model::command::Cause;
 use crate::model::{Instance, Row};
-use crate::registry::{Before, Change, Lookup, Registry, Service, Slot};
+use crate::registry::{Before, Change, Lookup, Registry};
 
 /// Applies `step` to the registry, and returns the change for the listeners, if there is one.
 pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Registry, now_ms: u64) -> Option<Change> {
@@ -38,8 +38,12 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
             registry.settings().override_switches(*switches);
             None
         }
+        Step::SetHealth { slot, .. } if slot.is_gone() => None,
         Step::SetHealth { service, slot, healthy, .. } => {
-            set_health(service, slot, healthy, cause, user, registry, now_ms)
+            let instance = Arc::new(Instance { healthy, ..(*slot.instance()).clone() });
+            let row = Row::Instance(slot.key(service.key()), Some(instance));
+            let found = Lookup { service: Some(service), slot: Some(slot) };
+            apply_row(row, found, Source::Request { renew: false }, cause, user, registry, now_ms)
         }
         // If an earlier step has made the instance healthy, that has ended the presumption and told the subscribers.
         Step::Revive(service, slot) => slot.is_presumed_dead().then(|| {
@@ -60,26 +64,6 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
             None
         }
     }
-}
-
-fn set_health(
-    service: Arc<Service>,
-    slot: Arc<Slot>,
-    healthy: bool,
-    cause: Cause,
-    user: Option<&str>,
-    registry: &Registry,
-    now_ms: u64,
-) -> Option<Change> {
-    if slot.is_gone() {
-        return None;
-    }
-    let instance = Arc::new(Instance { healthy, ..(*slot.instance()).clone() });
-    let row = Row::Instance(slot.key(service.key()), Some(instance));
-    let found = Lookup { service: Some(service), slot: Some(slot) };
-    let change = registry.apply_found(row, found, now_ms, false)?.because_of(cause);
-    logging::log_change(&change, user);
-    Some(change)
 }
 
 fn apply_row(
