@@ -368,7 +368,8 @@ fn files_and_functions_stay_small() {
 
 #[test]
 fn one_let_binds_one_thing_in_the_core() {
-    let packed = Regex::new(r"(?m)(?:\blet |^ +)\([^=;\n]*,[^=;\n]*\) =\s+\(|\(\w+(?:, \w+)+\): \(").unwrap();
+    let packed =
+        Regex::new(r"(?m)(?:\blet |^ +)\([^=;\n]*,[^=;\n]*\) =\s+\(|(?:^ +|\bfn .*)\(\w+(?:, \w+)+\): \(").unwrap();
     let mut faults = Vec::new();
     for source in sources("src") {
         if ["commit", "registry", "store::wal", "cluster::core"].iter().any(|module| source.is_in(module)) {
@@ -376,8 +377,12 @@ fn one_let_binds_one_thing_in_the_core() {
             faults.extend(lines.map(|line| format!("{}:{line}", source.file)));
         }
     }
-    let examples =
-        ["let (a, mut b) = (1, 2);", "  (a.b, c) =\n (1, 2);", "fn f((a, b): (u8, u8))", "let (a, b) = pair();"];
+    let examples = [
+        "let (a, mut b) = (1, 2);",
+        "  (a.b, c) =\n (1, 2);",
+        "fn f((a, b): (u8, u8))",
+        "let (a, b): (A, B) = pair();",
+    ];
     assert_eq!(examples.map(|text| packed.is_match(text)), [true, true, true, false]);
     // A test may give the cases of its table as tuples.
     faults.retain(|fault| !fault.contains("/tests"));
