@@ -13,6 +13,8 @@ const WRITTEN_MS: u64 = 1_000;
 const RECOVERY_MS: u64 = 3_000;
 /// A node that has woken up notes its time within this many ms.
 const TICK_MS: u64 = 100;
+/// A node can't tell this many ms of a pause from a busy machine, so they count towards a timeout.
+const UNNOTICED_MS: u64 = 500;
 /// libfaketime shows a step of the clock within this many ms.
 const CLOCK_LAG_MS: u64 = 2_000;
 
@@ -170,7 +172,9 @@ impl<'h> Timeline<'h> {
     pub(crate) fn may_time_out(&self, silence: Span, timeout_ms: u64) -> bool {
         self.runs.iter().filter(|run| run.touches(silence)).any(|run| {
             let both = Span::new(run.from.max(silence.from), run.to.min(silence.to));
-            both.to.saturating_sub(both.from) - overlap_ms(&self.pauses, both) + self.slack_ms >= timeout_ms
+            let noticed = |pause: &Span| overlap_ms(&[*pause], both).saturating_sub(UNNOTICED_MS);
+            let paused_ms: u64 = self.pauses.iter().map(noticed).sum();
+            both.to.saturating_sub(both.from) - paused_ms + self.slack_ms >= timeout_ms
         })
     }
 

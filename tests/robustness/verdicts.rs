@@ -109,6 +109,8 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(NoGap), BEATING, &[(5, KILL), (20, Start), (21, KILL), (22, Start)], &[(21, Beat(Done)), (23, MISSING)]),
         (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (18, MISSING)]),
         (Some(NoGap), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (9, MISSING)]),
+        (None, BEATING, &[(5, KILL), (6, Start), (8, Pause), (10, Resume)], &[(7, Takeover(Done)), (18, MISSING)]),
+        (Some(NoGap), BEATING, &[(5, KILL), (6, Start), (8, Pause), (10, Resume)], &[(7, Takeover(Done)), (17, MISSING)]),
 
         (Some(Heals), BEATING, &[(5, KILL), (20, Start)], &[(21, Beat(Done)), (22, MISSING)]),
         (Some(Heals), BEATING, &[], &[(20, Beat(Done)), (21, UNHEALTHY)]),
