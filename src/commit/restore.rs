@@ -13,8 +13,8 @@
 //! after a restart of the only server, or of all servers, the lists are incomplete until the last client has returned.
 //!
 //! nacre closes that gap, and pays twice: each change costs a write, and a stored instance may have died during the
-//! downtime. So a restored instance is only a presumption until its client is heard. It expires after its usual timeout,
-//! and step 3 keeps it from callers at once if it is probably dead.
+//! downtime. So a restored instance expires after its usual timeout unless its client is heard, and step 3 keeps it from
+//! callers at once if it is probably dead.
 
 mod forget;
 mod health;

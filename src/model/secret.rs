@@ -6,6 +6,7 @@ pub(crate) const WORDS: [&str; 8] =
 
 /// Whether a value with this name may be a password or a key. This errs towards yes, so it is no reason to refuse one.
 pub(crate) fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    WORDS.iter().any(|word| name.contains(word))
+    // The access log asks this for every parameter, so the name is not copied.
+    let has = |word: &[u8]| name.as_bytes().windows(word.len()).any(|part| part.eq_ignore_ascii_case(word));
+    WORDS.iter().any(|word| has(word.as_bytes()))
 }

@@ -11,8 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
-use super::lenient::{self};
-use super::{json, metadata};
+use super::{json, lenient, metadata};
 use crate::error::{Error, Result};
 use crate::model::{DEFAULT_BEAT_INTERVAL_MS, Metadata};
 
