@@ -11,7 +11,7 @@ use crate::store::budget::{Bound, Live, strain};
 
 /// Interval at which the committer looks after the store.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
-/// Replaces [`HOUSEKEEPING`] while writes wait for a compaction, or the journal for the first measurement of the disk.
+/// The pause while writes wait for a compaction, or while the journal waits for the first measurement of the disk.
 const URGENT_PAUSE: Duration = Duration::from_millis(1);
 /// The pause between two steps of a compaction.
 const COMPACTION_PAUSE: Duration = Duration::from_millis(10);

@@ -73,7 +73,7 @@ impl Look {
         Self { healthy: *healthy, enabled: *enabled, weight: *weight, metadata, id, further }
     }
 
-    /// Returns an instance with the properties that entries tell of.
+    /// Returns an instance with the properties that the journal compares.
     pub(super) fn instance(&self) -> Arc<Instance> {
         let Self { healthy, enabled, weight, .. } = *self;
         let metadata = self.metadata.clone().map(FromIterator::from_iter);

@@ -73,7 +73,7 @@ impl Setting {
         if is_hidden && !self.text.0.is_empty() { "(hidden)" } else { &self.text.0 }
     }
 
-    /// Whether the line of such a property has become a part of this value, as after a `\` at the end of a line.
+    /// Whether this value has run on into the next line, as after a `\`, and `is_such` accepts the name on that line.
     fn has_swallowed(&self, is_such: impl Fn(&str) -> bool) -> bool {
         let mut last_words = self.text.0.rsplit('=').skip(1).map(value::last_name_in);
         matches!(self.source, Source::File(..)) && last_words.any(|name| name.contains('.') && is_such(name))

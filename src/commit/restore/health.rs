@@ -37,7 +37,7 @@ pub(in crate::commit) enum Assumed {
 pub(in crate::commit) struct HealthNotes {
     /// The folder of both files. It is `None` on a member, and without a store.
     dir: Option<DataDir>,
-    /// The instances in `presumed-dead`, by their hashes. The further fields are about that file too.
+    /// The instances in `presumed-dead`, by their hashes. All fields below describe that file too.
     cells: HashMap<u64, presumptions::Cell>,
     /// The number of cells that the file had when it was last saved.
     capacity: usize,
