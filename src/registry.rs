@@ -60,7 +60,7 @@ pub use lists::{ListForm, ListKey, ServiceView};
 pub use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
 pub use namespace::Namespace;
-pub(crate) use protection::is_protected;
+pub(crate) use protection::Protection;
 pub use rows::RowCursor;
 pub use service::{Counts, EXPIRY_GRACE_MS, Service};
 pub use settings::Settings;

@@ -12,7 +12,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
 use crate::model::{ClusterKey, ClusterSettings, GROUP_SEPARATOR, ServiceKey, ServiceSettings, format, group_end};
 use crate::registry::{Namespace, check_cluster_name};
-pub(crate) use crate::registry::{Service, ServiceView};
+pub(crate) use crate::registry::{Protection, Service, ServiceView};
 use crate::wire::filter::Filter;
 
 /// The name that selects the services of all groups.

@@ -95,12 +95,10 @@ fn breadcrumbs(view: &View, group: &str) -> Markup {
 /// that the few healthy ones aren't overloaded.
 fn protection_notice(view: &View, service: &Service) -> Markup {
     let (counts, settings) = (service.counts(), service.settings());
-    if counts.healthy == counts.instances || !service.is_protected() {
-        return html! {};
-    }
+    let Some((healthy, all)) = service.any_protection().filter(|(healthy, all)| healthy < all) else { return html! {} };
     let words = view.words;
     let percent = (f64::from(settings.protect_threshold) * 1000.0).round() / 10.0;
-    let values: [&dyn std::fmt::Display; 4] = [&counts.healthy, &counts.instances, &percent, &counts.enabled];
+    let values: [&dyn std::fmt::Display; 4] = [&healthy, &all, &percent, &counts.enabled];
     html! {
         p.note #protected { span {
             b { (words.protection_active) } " " (fill(words.protection_effect, &values))

@@ -6,14 +6,15 @@
 //!
 //! Nacos removes empty services in the same way (`spec/health.md` 4), but it keeps empty clusters as long as their
 //! service exists. Clients that invent new cluster names could then fill the memory. So nacre also removes empty
-//! clusters, unless they have settings.
+//! clusters, unless they have settings. Unlike Nacos, it keeps a service whose settings somebody has changed, because
+//! its application may only be away for a while.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 
 use crate::model::command::Command;
-use crate::model::{ClusterKey, ServiceKey};
-use crate::registry::Registry;
+use crate::model::{ClusterKey, ClusterSettings, ServiceKey, ServiceSettings};
+use crate::registry::{Registry, Service};
 
 /// If this many searches in a row have found a service or cluster empty, and the next search finds it empty too, it is
 /// removed.
@@ -39,6 +40,12 @@ fn is_due<K: Eq + Hash>(key: K, before: &Streaks<K>, now: &mut Streaks<K>) -> bo
     rounds >= ROUNDS
 }
 
+/// Whether somebody has changed a setting of the service or of one of its clusters.
+fn is_configured(service: &Service) -> bool {
+    let mut of_clusters = service.clusters().into_iter().filter_map(|cluster| cluster.settings);
+    *service.settings() != ServiceSettings::default() || of_clusters.any(|one| *one != ClusterSettings::default())
+}
+
 impl Sweep {
     /// Creates a regular search for empty services and clusters. The first search is `delay_ms` after `now_ms`, and the
     /// next ones follow every `period_ms`.
@@ -59,8 +66,7 @@ impl Sweep {
         let mut due = Vec::new();
         for service in registry.services() {
             let key = service.key();
-            // A service that states a minimum has to keep it just when its instances are gone.
-            if service.is_empty() && service.settings().minimum() == 0 {
+            if service.is_empty() && !is_configured(&service) {
                 // If a service has stored settings, its removal goes through Raft, so only the owner of the service
                 // requests it. All other services are removed by each node independently.
                 let is_ours = !service.is_stored() || is_owner(&key.name);
@@ -90,7 +96,7 @@ mod tests {
     use crate::commit::direct;
     use crate::model::fact::Stamp;
     use crate::model::fixtures::{instance_row, key, key_at, service};
-    use crate::model::{ClusterKey, Instance, InstanceKey, Row, ServiceSettings, minimum};
+    use crate::model::{HealthChecker, Instance, InstanceKey, Row, minimum};
 
     fn all(_: &str) -> bool {
         true
@@ -108,8 +114,6 @@ mod tests {
     fn empty_services_are_removed_in_the_fifth_round() {
         let registry = Registry::default();
         registry.ensure_service(&service("g@@empty"));
-        let needed = ServiceSettings { metadata: [(minimum::KEY, "1")].into_iter().collect(), ..Default::default() };
-        registry.apply(Row::Service(service("g@@needed"), Some(Arc::new(needed))), 0, true);
         registry.apply(instance_row(key("g@@used", "1.1.1.1"), Instance::default()), 0, true);
         let mut sweep = Sweep::new(0, 50_000, 30_000);
         assert_eq!(names(sweep.tick(49_999, &registry, &all)), [] as [&str; 0]);
@@ -118,6 +122,27 @@ mod tests {
         }
         assert_eq!(names(sweep.tick(169_999, &registry, &all)), [] as [&str; 0]);
         assert_eq!(names(sweep.tick(170_000, &registry, &all)), ["g@@empty"]);
+    }
+
+    #[test]
+    fn only_changed_settings_keep_an_empty_service() {
+        let registry = Registry::default();
+        let needed = ServiceSettings { metadata: [(minimum::KEY, "1")].into_iter().collect(), ..Default::default() };
+        let protected = ServiceSettings { protect_threshold: 0.5, ..Default::default() };
+        let unchecked = ClusterSettings { checker: HealthChecker::None, ..Default::default() };
+        for (name, of_service, of_cluster) in [
+            ("g@@needed", needed, ClusterSettings::default()),
+            ("g@@protected", protected, ClusterSettings::default()),
+            ("g@@unchecked", ServiceSettings::default(), unchecked),
+            ("g@@usual", ServiceSettings::default(), ClusterSettings::default()),
+        ] {
+            registry.apply(Row::Service(service(name), Some(Arc::new(of_service))), 0, true);
+            let cluster = ClusterKey { service: service(name), name: "c".into() };
+            registry.apply(Row::Cluster(cluster, Some(Arc::new(of_cluster))), 0, true);
+        }
+        let mut sweep = Sweep::new(0, 0, 1);
+        let due: Vec<_> = (0..5).flat_map(|now_ms| names(sweep.tick(now_ms, &registry, &all))).collect();
+        assert_eq!(due, ["g@@usual"]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use crate::commit::Commit;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
-use crate::registry::{self, DatedList, ListForm, ListKey, Registry, Service, ServiceView, Slot};
+use crate::registry::{DatedList, ListForm, ListKey, Protection, Registry, Service, ServiceView, Slot};
 use crate::wire::answer::check_hosts;
 use crate::wire::checksum::checksum;
 use crate::wire::instance::Host;
@@ -104,24 +104,22 @@ pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str
     if held.is_empty() {
         return list.empty().into();
     }
-    let protected = is_protected(view, &held);
+    let protected = is_protected(Protection::Nacos1, view, &held);
     let enabled = held.into_iter().filter(|(_, instance)| instance.enabled);
     let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|(_, instance)| instance.healthy || protected);
     let unhealthy = unhealthy.into_iter().filter(|_| !key.healthy_only).map(|one| (host(one), false));
     list.full(unhealthy.chain(healthy.into_iter().map(|one| (host(one), true)))).into()
 }
 
-fn is_protected(view: &ServiceView, held: &[&Held]) -> bool {
-    registry::is_protected(&view.settings, held.iter().map(|(_, instance)| instance.healthy))
+fn is_protected(rule: Protection, view: &ServiceView, held: &[&Held]) -> bool {
+    rule.reached(&view.settings, held.iter().map(|(_, instance)| instance)).is_some()
 }
 
 /// Builds the list of the instances `held` in the form of Nacos 2.x or 3.x. A request for healthy instances only gets
 /// those that are really healthy. All other requests also get the others, and if too few instances are healthy, all of
-/// them are shown as healthy. But this only applies if an operator has set a threshold above 0. Stored settings alone
-/// are no sign of that, because every service with a persistent instance has them.
+/// them are shown as healthy.
 fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, held: &[&Held], now_ms: u64) -> Bytes {
-    let has_threshold = view.settings.protect_threshold > 0.0 && !held.is_empty() && !key.healthy_only;
-    let protected = has_threshold && is_protected(view, held);
+    let protected = !key.healthy_only && is_protected(Protection::Nacos2, view, held);
     let shown = held.iter().filter(|(_, instance)| instance.enabled && (instance.healthy || !key.healthy_only));
     let hosts = shown.map(|one| (host(one), one.1.healthy || protected));
     print_service_info(&service.key().name, key, protected, service.sending_ms(view, now_ms), hosts)

@@ -100,8 +100,10 @@ impl ServiceSummary {
         if self.counts.serving == 0 {
             return Some(Trouble::Dead);
         }
-        let is_protected =
-            self.settings.is_protected(self.counts.healthy, self.counts.instances) && self.service.is_protected();
+        // The counts rule most services out, without a look at their instances.
+        let Counts { healthy, instances, serving, enabled, .. } = self.counts;
+        let is_few = self.settings.is_protected(healthy, instances) || self.settings.is_protected(serving, enabled);
+        let is_protected = is_few && self.service.any_protection().is_some();
         Some(if is_protected { Trouble::Protected } else { Trouble::Unhealthy })
     }
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::api::selection::Selection;
+use crate::api::services::Protection;
 use crate::api::services::{Service, select};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
@@ -78,7 +79,7 @@ pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
         clusters: counts.clusters,
         instances: counts.instances,
         healthy: counts.healthy,
-        protected: service.is_protected(),
+        protected: service.protection(Protection::Nacos1).is_some(),
     }
 }
 
