@@ -76,7 +76,7 @@ use parking_lot::RwLock;
 
 use crate::model::clock::Now;
 use crate::model::command::Cause;
-use crate::model::fact::Fact;
+use crate::model::fact::{Fact, PRESUMED_AGE_MS};
 use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
 use hearing::Hearing;
@@ -358,7 +358,10 @@ impl Registry {
         // The position is read first, so that the health is never older than it.
         let position = (!slot.is_ephemeral()).then(|| self.raft_position());
         let fact = service.known(slot, now);
-        Fact { age_ms: position.or(fact.age_ms), ..fact }
+        // A restored instance may be presumed dead although a peer has heard its client, so that stays with this node.
+        let is_silent = slot.is_presumed_dead() && !fact.instance.healthy && self.is_heard(service, slot);
+        let presumption = (is_silent && fact.instance.connected_client().is_some()).then_some(PRESUMED_AGE_MS);
+        Fact { age_ms: position.or(presumption).or(fact.age_ms), ..fact }
     }
 
     /// Returns a number that is equal on members which have applied the same commands of the Raft log.

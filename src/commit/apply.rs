@@ -51,10 +51,10 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
             service.note_presumption();
             Change::Presumption { service }
         }),
-        Step::Conceal(service) => {
+        Step::Conceal(service, slot, last_beat_ms) => slot.presume_dead(last_beat_ms).then(|| {
             service.note_presumption();
-            Some(Change::Presumption { service })
-        }
+            Change::Presumption { service }
+        }),
         Step::Renew(slot) => {
             slot.touch(now_ms);
             None

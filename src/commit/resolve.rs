@@ -71,8 +71,8 @@ pub(super) enum Step {
     },
     /// Ends the presumption that an instance is dead, because its client is back. This isn't written to disk.
     Revive(Arc<Service>, Arc<Slot>),
-    /// Takes an unhealthy instance of this service out of the lists of clients, because it is presumed dead now.
-    Conceal(Arc<Service>),
+    /// Presumes an instance dead, unless it has had a heartbeat after this time. Clients don't get it while it is unhealthy.
+    Conceal(Arc<Service>, Arc<Slot>, u64),
     /// Records that the client is alive, because it has registered the instance again. This isn't written to disk.
     Renew(Arc<Slot>),
     /// Records that another node has received a heartbeat at this time. This isn't written to disk.
@@ -121,6 +121,12 @@ impl Step {
     fn revive(found: &Lookup) -> Option<Self> {
         let slot = found.slot.as_ref().filter(|slot| slot.is_presumed_dead())?;
         Some(Step::Revive(found.service.clone()?, slot.clone()))
+    }
+
+    /// Creates the step that presumes an instance dead.
+    fn conceal(found: &Lookup) -> Option<Self> {
+        let slot = found.slot.as_ref()?;
+        Some(Step::Conceal(found.service.clone()?, slot.clone(), slot.last_beat_ms()))
     }
 
     /// Returns the size of the row if it is a new or a clearly larger instance, or the settings of a service or cluster.

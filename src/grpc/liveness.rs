@@ -2,7 +2,7 @@
 //!
 //! A client that sends nothing is asked for a sign of life. If it doesn't answer, this node closes the connection. This
 //! happens when the client's machine has vanished from the network, because then nobody else closes the connection.
-//! The client's [`Rhythm`] says when it is asked.
+//! The client's [`Rhythm`] says when it is asked. The keeper decides what its silence means for its instances.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::Grpc;
 use super::client::Client;
 use super::payload::Payload;
 use crate::model::fault::Fault;
-use crate::model::return_time::{self, Rhythm};
+use crate::model::return_time::{self, MAX_SILENCE_MS, Rhythm};
 use crate::wire::grpc::server_request;
 
 /// How often the times of the latest messages are reported.
@@ -28,9 +28,6 @@ const STALL_MS: u64 = 2_000;
 const NOTIFY_TICK: Duration = Duration::from_millis(50);
 /// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
 const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
-/// A client that stays silent for this many ms loses its connection, as in Nacos. A living client can't answer during a
-/// blocking call or a garbage collection, and some libraries are slow to register again.
-const MAX_SILENCE_MS: u64 = 25_000;
 
 impl Grpc {
     /// Checks all clients and orphans again and again. This function never returns.
@@ -76,8 +73,13 @@ impl Grpc {
 
     /// Silence before `reading_since_ms` closes no connection, because the node itself couldn't listen then.
     fn close_silent_connections(&self, now_ms: u64, reading_since_ms: u64) {
+        let mut overdue = BTreeMap::new();
         for client in self.all_clients() {
             let silent_ms = client.silent_ms(now_ms);
+            let rhythm = client.rhythm();
+            if silent_ms >= rhythm.overdue_ms() {
+                overdue.insert(client.number, now_ms - silent_ms);
+            }
             if silent_ms.min(now_ms - reading_since_ms) >= MAX_SILENCE_MS {
                 tracing::info!(
                     peer = %client.conn.peer(),
@@ -85,10 +87,11 @@ impl Grpc {
                     "a client sends nothing; its connection is closed"
                 );
                 client.conn.close();
-            } else if silent_ms >= client.rhythm().silent_ms() {
+            } else if silent_ms >= rhythm.silent_ms() {
                 question(&client);
             }
         }
+        self.instances.note_overdue(&overdue, reading_since_ms);
     }
 
     /// Some libraries only repeat a refused registration on a new connection, so this closes theirs after a hold.

@@ -97,32 +97,42 @@ pub const SAME_BEAT_MS: u64 = 1_000;
 
 /// This age marks a [verdict](Fact::is_verdict). It never travels between nodes.
 const VERDICT_AGE_MS: u64 = u64::MAX;
+/// This age says that the sender presumes a connected client dead. Earlier releases take it for a very old sign of life.
+pub(crate) const PRESUMED_AGE_MS: u64 = u64::MAX - 1;
 
 impl Fact {
     /// Notes that this copy has come from the member with the number `node`.
     #[doc(hidden)]
     pub fn note_sender(&mut self, node: u32) {
         let is_its_client = self.instance.connected_client().is_some_and(|client| client.node == node);
-        if is_its_client && self.instance.version.is_expired() {
+        if is_its_client && (self.instance.version.is_expired() || self.is_presumed()) {
             self.age_ms = Some(VERDICT_AGE_MS);
+        } else if self.is_presumed() {
+            self.age_ms = None;
         }
     }
 
-    /// Whether the instance has expired on the member to which its client was connected. That member has waited for the
-    /// client's return, so no other one has to.
+    fn is_presumed(&self) -> bool {
+        self.age_ms == Some(PRESUMED_AGE_MS)
+    }
+
+    /// Whether the instance has expired or is presumed dead on the member to which its client was connected. That
+    /// member has waited for the client, so no other one has to.
     pub(crate) fn is_verdict(&self) -> bool {
         self.age_ms == Some(VERDICT_AGE_MS)
     }
 
     /// Returns whether this copy of an instance contains news compared with `other`. That is the case if its version is
     /// greater, if it reports a later heartbeat of the client, or if the overrides differ. For a connected client, it
-    /// is also news if a copy of the same version has ended or has another health.
+    /// is also news if a copy of the same version has ended, is presumed dead or has another health.
     pub fn is_later_than(&self, other: &Self) -> bool {
         let is_younger =
             |age_ms: u64| other.age_ms.is_none_or(|other_ms| age_ms.saturating_add(SAME_BEAT_MS) <= other_ms);
         let [mine, theirs] = [self, other].map(|fact| fact.instance.layers().map(|layers| &layers.over));
+        let has_presumption = self.is_presumed() && !other.is_presumed();
         let (one, other) = (&self.instance, &other.instance);
-        let is_tie = one.version == other.version && (one.removed, one.healthy) != (other.removed, other.healthy);
+        let differs = (one.removed, one.healthy) != (other.removed, other.healthy) || has_presumption;
+        let is_tie = one.version == other.version && differs;
         let is_disputed = is_tie && one.connected_client().is_some();
         one.version > other.version || mine != theirs || is_disputed || self.age_ms.is_some_and(is_younger)
     }

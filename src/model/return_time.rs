@@ -33,8 +33,12 @@ pub(crate) fn follows_referral(version: &str, names_server: bool) -> bool {
     version.starts_with("Nacos-Java-Client") || (names_server && version.starts_with("Nacos-Go-Client"))
 }
 
-/// How soon a client gives a sign of life.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// A client that stays silent for this many ms loses its connection, as in Nacos. A living client can't answer during a
+/// blocking call or a garbage collection, and some libraries are slow to register again.
+pub(crate) const MAX_SILENCE_MS: u64 = 25_000;
+
+/// How soon a client gives a sign of life. The slower rhythm is the greater one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rhythm {
     /// The client may be asked at any time. This also applies to a connection that has not introduced itself.
     #[default]
@@ -56,6 +60,11 @@ impl Rhythm {
             Self::Quick => 8_000,
             Self::Slow => 20_000,
         }
+    }
+
+    /// Returns after how many ms without a message the client has left that question unanswered.
+    pub(crate) fn overdue_ms(self) -> u64 {
+        self.silent_ms() + 2_000
     }
 }
 

@@ -6,7 +6,7 @@
 //!
 //! | what this node knows | result |
 //! |---|---|
-//! | an open connection to this node has registered the instance | [`Life::Held`] |
+//! | an open connection to this node has registered the instance, and is not silent | [`Life::Held`] |
 //! | the silence is within the timeout | [`Life::Heard`] |
 //! | the pulse of a peer says that a connection to that peer has registered it too | [`Life::Unknown`] |
 //! | this member is cut off, and the client may be with the others | [`Life::Unknown`] |
@@ -17,6 +17,8 @@
 
 use super::leases::member_of;
 use super::{Registry, Service, Slot, digest};
+use crate::model::DEFAULT_BEAT_TIMEOUT_MS;
+use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
 
 /// What a node knows about the client of one instance. All times are in ms.
 #[derive(Debug, Clone, Copy, Default)]
@@ -47,6 +49,14 @@ impl Timeouts {
     /// Returns the timeouts of a caller that removes nothing.
     pub(crate) fn of_health(healthy_ms: u64) -> Self {
         Self { healthy_ms, listed_ms: u64::MAX, cut_off_ms: 0 }
+    }
+
+    /// Returns the timeouts of a silent connection. `is_port_lost` says whether the port of its instance has been open,
+    /// and now accepts no connection. Only with that evidence is the client given up before its connection is.
+    pub(crate) fn of_silence(rhythm: Rhythm, is_port_lost: bool) -> Self {
+        let is_early = is_port_lost && rhythm == Rhythm::Quick;
+        let healthy_ms = if is_early { DEFAULT_BEAT_TIMEOUT_MS } else { MAX_SILENCE_MS };
+        Self { cut_off_ms: u64::MAX, ..Self::of_health(healthy_ms) }
     }
 }
 

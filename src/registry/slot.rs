@@ -251,8 +251,9 @@ impl Slot {
         self.decide(last_beat_ms, REMOVING)
     }
 
-    /// Whether this instance is restored and unheard, and the downtime was long or its port was taken over. Clients
-    /// don't get it then. The committer ends this when the client is back, because the lists change.
+    /// Whether clients don't get this instance, because its client is probably dead: its connection is silent, or it is
+    /// restored and unheard after a long downtime or a takeover. The committer ends this when the client is back,
+    /// because the lists change.
     pub(crate) fn is_presumed_dead(&self) -> bool {
         self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0
     }

@@ -7,7 +7,7 @@
 //! single node it is one command, so it takes effect wholly or not at all. A member registers first, and then removes
 //! the replaced instances as if they were deregistered. Its lists show both in between.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ use crate::registry::check_cluster_name;
 const FIRST_CONNECT_WAIT: Duration = Duration::from_millis(100);
 /// A later attempt waits this long for a port.
 const CONNECT_WAIT: Duration = Duration::from_secs(1);
-/// How many ports of orphans this node tries at the same time. New instances have as many attempts of their own.
+/// How many ports of orphans this node tries at the same time. Held instances have as many attempts of their own.
 const MAX_ATTEMPTS: usize = 64;
 /// The largest number of instances in one question to the other members. The others come again or expire.
 const MAX_ASKED: usize = 2_000;
@@ -78,16 +78,17 @@ pub(crate) struct Connected {
     /// The open connections whose registrations a hold has refused.
     held: Mutex<HashSet<u64>>,
     waits: Waits,
-    /// The permits to try the port of an orphan, and those for a new instance.
+    /// The permits to try the port of an orphan, and those for a held instance.
     attempts: (Semaphore, Semaphore),
 }
 
 impl Connected {
     /// Call this after the registry was restored, because the restored instances wait for their clients.
     pub(crate) fn new(app: Arc<App>, waits: Waits) -> Arc<Self> {
-        let keeper = Mutex::new(Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms()));
+        let mut keeper = Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms());
+        keeper.silences.is_patient = waits.return_ms.is_some();
         let attempts = (Semaphore::new(MAX_ATTEMPTS), Semaphore::new(MAX_ATTEMPTS));
-        Arc::new(Self { app, keeper, held: Mutex::default(), waits, attempts })
+        Arc::new(Self { app, keeper: Mutex::new(keeper), held: Mutex::default(), waits, attempts })
     }
 
     /// Begins to learn of deregistrations through other members.
@@ -107,6 +108,11 @@ impl Connected {
 
     pub(crate) fn set_rhythm(&self, connection: u64, rhythm: Rhythm) {
         self.keeper.lock().set_rhythm(connection, rhythm);
+    }
+
+    /// See [`Keeper::note_overdue`].
+    pub(crate) fn note_overdue(&self, heard_ms: &BTreeMap<u64, u64>, reading_since_ms: u64) {
+        self.keeper.lock().note_overdue(heard_ms, reading_since_ms);
     }
 
     pub(crate) fn close(&self, connection: u64) {
@@ -254,11 +260,12 @@ impl Connected {
         if !allowed.is_empty() && !is_within(allowed, address.ip()) {
             return Port::Unknown;
         }
-        match timeout_at(deadline, TcpStream::connect(address)).await {
-            Ok(Ok(_)) => Port::Open,
-            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Port::Refused,
-            Ok(Err(error)) if error.kind() != ErrorKind::HostUnreachable => Port::Unknown,
-            Ok(Err(_)) | Err(_) => Port::Silent,
+        let Ok(tried) = timeout_at(deadline, TcpStream::connect(address)).await else { return Port::Silent };
+        match tried.map_err(|error| error.kind()) {
+            Ok(_) => Port::Open,
+            Err(ErrorKind::ConnectionRefused) => Port::Refused,
+            Err(ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable) => Port::Silent,
+            Err(_) => Port::Unknown,
         }
     }
 

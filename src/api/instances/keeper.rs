@@ -6,6 +6,7 @@
 //!
 //! - This file records what each connection has registered.
 //! - `standing` puts back what is missing, and finds out whether the ports of new instances accept connections.
+//! - `silence` takes instances from callers while their connections are silent.
 //! - `orphans` watches the instances that no connection holds, until their clients return or are gone for good.
 //!
 //! The keeper does no I/O and reads no clock, so that the simulation runs the same code. It returns [`Task`]s, and the
@@ -13,6 +14,7 @@
 //! take effect in the order of the decisions.
 
 mod orphans;
+mod silence;
 mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +35,7 @@ use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::{Registry, fitting_capacity};
 use orphans::Orphan;
 pub use orphans::search;
+use silence::Silences;
 use standing::Doubt;
 
 /// How often held instances get a heartbeat and are compared with their registrations, in ms.
@@ -80,7 +83,7 @@ pub struct Probe {
     pub key: InstanceKey,
     /// Where to connect.
     pub address: SocketAddr,
-    /// The stamp of an orphan before the attempt. `None` for a held instance whose port has not been open yet.
+    /// The stamp of an orphan before the attempt. `None` if the port has not been open yet, or its client is silent.
     pub orphan: Option<Stamp>,
 }
 
@@ -182,6 +185,7 @@ pub struct Keeper {
     /// Held instances whose ports have not accepted a connection yet.
     unopened: BTreeMap<InstanceKey, Retry>,
     orphans: HashMap<InstanceKey, Orphan>,
+    pub(super) silences: Silences,
     contacts: Contacts,
     /// When a member was last out of reach, in ms.
     apart_ms: u64,
@@ -205,6 +209,7 @@ impl Keeper {
             doubts,
             unopened,
             orphans,
+            silences: Silences::default(),
             contacts,
             apart_ms,
             round_ms,
@@ -370,6 +375,7 @@ impl Keeper {
         }
         self.resolve_doubts(now_ms, heard_ms);
         self.probe_unopened(now_ms);
+        self.watch_silences(now_ms, heard_ms);
         self.watch_orphans(now_ms);
         std::mem::take(&mut self.tasks)
     }
@@ -378,7 +384,10 @@ impl Keeper {
     pub fn probed(&mut self, probe: Probe, port: Port, now_ms: u64) {
         match probe.orphan {
             Some(seen) => self.orphan_probed(probe.key, seen, port, now_ms),
-            None => self.unopened_probed(probe.key, port, now_ms),
+            None => {
+                self.silences.probed(probe.address, port);
+                self.unopened_probed(probe.key, port, now_ms);
+            }
         }
     }
 
@@ -425,6 +434,7 @@ impl Keeper {
         }
         self.holds.remove(key);
         self.unopened.remove(key);
+        self.silences.note_release(key, now_ms);
         // The wait for the client begins now, and not with the last heartbeat. That looks like a sign of life, so
         // it is left out if the peers have given the instance up, and the client has not objected.
         if let Some(slot) = self.registry.find(key).filter(|_| self.registry.is_connected(key))

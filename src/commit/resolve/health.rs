@@ -63,7 +63,7 @@ pub(super) fn turn_healthy(registry: &Registry, key: &InstanceKey) -> Resolved {
 pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
     let Some(found) = silent(registry, key, last_beat_ms) else { return Resolved::nothing() };
     let is_presumed_dead = found.slot.as_deref().is_some_and(Slot::is_presumed_dead);
-    let concealment = found.service.clone().filter(|_| is_presumed_dead).map(Step::Conceal);
+    let concealment = Step::conceal(&found).filter(|_| is_presumed_dead);
     Resolved::unchecked(Step::health(found, false).or(concealment))
 }
 

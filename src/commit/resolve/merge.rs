@@ -3,7 +3,8 @@
 //! Each copy of an instance has a version, and the copy with the greater version wins. So the order of the messages
 //! doesn't matter, and a repeated message does no harm.
 //!
-//! The overrides of the two copies are joined, because they have stamps of their own.
+//! The overrides of the two copies are joined, because they have stamps of their own. If the member of a connected
+//! client presumes it dead, all members do.
 //!
 //! There are two exceptions, in which the instance stays:
 //!
@@ -24,7 +25,7 @@ use crate::model::command::{Facts, Outcome};
 use crate::model::fact::{Fact, SAME_BEAT_MS, Version};
 use crate::model::parts::State;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
-use crate::registry::{Lookup, Registry, fingerprint, is_cluster_name, is_storable_name};
+use crate::registry::{Lookup, Registry, Slot, fingerprint, is_cluster_name, is_storable_name};
 use crate::store::check_size;
 
 /// Compares instances that another node has sent with those in the registry. Returns the steps that store the newer
@@ -39,6 +40,7 @@ pub(super) fn merge(registry: &Registry, facts: &Facts, now_ms: u64) -> Resolved
         // which doesn't contain the first copy yet.
         if seen.insert(&fact.key) {
             merger.fact(fact);
+            merger.follow_presumption(fact);
         }
     }
     Resolved { steps: merger.steps, outcome: Ok(Outcome::Merged(merger.better_known)) }
@@ -135,10 +137,24 @@ impl Merger<'_> {
             });
             return self.handle_known(found, reported_ms, is_same.then_some(fact.instance.healthy));
         };
-        let revival = self.revival(&found, &instance, reported_ms);
-        let row = Row::Instance(key.clone(), Some(self.with_own_health(instance, &found, heard_ms)));
+        let revival = self.revival(&found, &instance, healing_ms(&found, reported_ms, reported_ms));
+        let instance = self.with_own_health(instance, &found, healing_ms(&found, reported_ms, heard_ms));
+        let row = Row::Instance(key.clone(), Some(instance));
         self.steps.push(Step::Row { row, found, source: Source::Peer { heard_ms } });
         self.steps.extend(revival);
+    }
+
+    /// Presumes a client dead if its own member does, unless this node knows better.
+    fn follow_presumption(&mut self, fact: &Fact) {
+        if !fact.is_verdict() || !fact.instance.is_listed() || fact.instance.healthy || self.holds(fact) {
+            return;
+        }
+        let found = self.registry.look_up(&fact.key);
+        let offered = found.slot.as_ref().and_then(|slot| slot.for_clients());
+        if offered.is_some_and(|mine| mine.version <= fact.instance.version) {
+            self.steps.extend(Step::conceal(&found));
+            self.steps.extend(Step::health(found, false));
+        }
     }
 
     /// No report of good health will come for an instance that its client or an operator has declared unhealthy. So a
@@ -267,12 +283,13 @@ impl Merger<'_> {
         let Some(slot) = found.slot.clone() else { return };
         let heard_ms = reported_ms.max(heard_ms(&found));
         let timeout_ms = slot.with(Instance::beat_timeout_ms);
-        self.steps.extend(self.revival(&found, &slot.instance(), heard_ms));
+        let healing_ms = healing_ms(&found, reported_ms, heard_ms);
+        self.steps.extend(self.revival(&found, &slot.instance(), healing_ms));
         if reported_ms >= slot.last_beat_ms() + SAME_BEAT_MS {
             self.steps.push(Step::RecordBeat(slot, reported_ms));
         }
         let agrees = match health {
-            Some(true) => self.is_recent(heard_ms, timeout_ms),
+            Some(true) => self.is_recent(healing_ms, timeout_ms),
             Some(false) => !self.is_recent(heard_ms.max(self.registry.silent_since_ms()), timeout_ms),
             None => false,
         };
@@ -291,6 +308,16 @@ impl Merger<'_> {
 /// Returns the time of the client's last heartbeat, or 0 if none is known.
 fn heard_ms(found: &Lookup) -> u64 {
     found.service.as_ref().zip(found.slot.as_ref()).map_or(0, |(service, slot)| service.heard_ms(slot))
+}
+
+/// Returns `heard_ms` if a peer's copy may heal the instance, and otherwise 0. A connected client is presumed dead in
+/// spite of the signs of life that this node knows, so only the report of a later one counts.
+fn healing_ms(found: &Lookup, reported_ms: u64, heard_ms: u64) -> u64 {
+    let is_outdated = |slot: &Slot| {
+        let is_presumed = slot.is_presumed_dead() && slot.with(|mine| mine.connected_client().is_some());
+        is_presumed && reported_ms < slot.last_beat_ms() + SAME_BEAT_MS
+    };
+    if found.slot.as_deref().is_some_and(is_outdated) { 0 } else { heard_ms }
 }
 
 /// Compares two copies of an instance by their versions.

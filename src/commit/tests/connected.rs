@@ -2,6 +2,7 @@
 
 use super::key_at;
 use crate::commit::direct::carry_out;
+use crate::model::clock::Now;
 use crate::model::command::{Command, Facts, Patch};
 use crate::model::fact::{Fact, Stamp};
 use crate::model::fixtures::connected_to;
@@ -47,6 +48,14 @@ impl Members {
     fn send(&mut self, from: usize, to: usize) {
         let copy = self.0[from].fact(&key_at("a")).map(|instance| Fact { key: key_at("a"), instance, age_ms: None });
         self.run(to, Command::Merge(Facts { services: Vec::new(), instances: Vec::from_iter(copy) }));
+    }
+
+    /// Like `send`, with what the sender knows about signs of life. Returns for each member whether clients get the instance.
+    fn report(&mut self, from: usize, to: usize) -> [bool; 3] {
+        let mut copy = self.0[from].known(&key_at("a"), Now { awake_ms: self.1 + 1_000, ..Now::default() }).unwrap();
+        copy.note_sender(from as u32);
+        self.run(to, Command::Merge(Facts { services: Vec::new(), instances: vec![copy] }));
+        self.0.each_ref().map(|registry| registry.find(&key_at("a")).unwrap().for_clients().is_some())
     }
 
     /// Does what the keeper does after a sign of life.
@@ -174,5 +183,28 @@ fn an_unhealthy_registration_through_a_peer_ends_a_presumption() {
         let copy = Fact { key: key_at("a"), instance: members.0[HOLDER].fact(&key_at("a")).unwrap(), age_ms };
         members.run(1, Command::Merge(Facts { services: Vec::new(), instances: vec![copy] }));
         assert_eq!(slot.is_presumed_dead(), is_presumed_dead);
+    }
+}
+
+#[test]
+fn members_presume_dead_what_the_holder_does_until_a_later_sign_of_life() {
+    for healthy in [true, false] {
+        let mut members = Members::new();
+        members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy, ..connected_to(HOLDER as u32) }));
+        members.report(HOLDER, 1);
+        members.report(HOLDER, 2);
+        let slot = members.0[HOLDER].find(&key_at("a")).unwrap();
+        assert!(slot.presume_dead(slot.last_beat_ms()));
+        members.run(HOLDER, Command::TurnUnhealthy { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
+        assert_eq!(members.report(HOLDER, 1), [false, false, true]);
+        for (from, to) in [(2, HOLDER), (2, 1), (1, 2)] {
+            assert_eq!(members.report(from, to), [false, false, true], "from {from} to {to}");
+        }
+        assert_eq!(members.report(HOLDER, 2), [false; 3]);
+        slot.touch(members.1);
+        members.run(HOLDER, Command::TurnHealthy(key_at("a")));
+        assert_eq!(members.report(1, HOLDER), [true, false, false]);
+        assert_eq!(members.report(HOLDER, 1), [true, true, false]);
+        assert_eq!(members.report(1, 2), [true; 3]);
     }
 }

@@ -271,7 +271,7 @@ impl Keeper {
 }
 
 impl Hold {
-    fn rhythm(&self, connections: &HashMap<u64, Connection>) -> Rhythm {
+    pub(super) fn rhythm(&self, connections: &HashMap<u64, Connection>) -> Rhythm {
         connections.get(&self.connection).map(|open| open.rhythm).unwrap_or_default()
     }
 
@@ -289,7 +289,7 @@ impl Hold {
     }
 }
 
-fn node_of(instance: &Instance) -> Option<u32> {
+pub(super) fn node_of(instance: &Instance) -> Option<u32> {
     instance.connected_client().map(|client| client.node)
 }
 

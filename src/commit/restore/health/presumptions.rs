@@ -62,7 +62,7 @@ fn offered_by(step: &Step) -> Option<u64> {
 fn presumes(step: &Step) -> bool {
     match step {
         Step::SetHealth { slot, healthy: false, .. } => slot.is_presumed_dead(),
-        Step::Conceal(_) => true,
+        Step::Conceal(..) => true,
         _ => false,
     }
 }

@@ -5,8 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::api::selection::Selection;
-use crate::api::services::Protection;
-use crate::api::services::{Service, select};
+use crate::api::services::{Protection, Service, select};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::ns::{argument, pattern::Pattern};

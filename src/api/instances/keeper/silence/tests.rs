@@ -1,0 +1,144 @@
+use std::sync::Arc;
+
+use super::super::{Contacts, by_address};
+use super::*;
+use crate::commit::direct;
+use crate::model::Instance;
+use crate::model::fact::Stamp;
+use crate::model::fixtures::key;
+use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::registry::Cut;
+
+/// The client's last message comes at this time.
+const HEARD_MS: u64 = 1_000_000;
+const SERVICES: [&str; 3] = ["g@@a", "g@@b", "g@@c"];
+
+/// A process that has registered three services at one port, over the connection 1.
+struct Provider {
+    keeper: Keeper,
+    rhythm: Rhythm,
+    port: Port,
+    heard_ms: u64,
+    now_ms: u64,
+    probes: usize,
+}
+
+impl Provider {
+    /// `port` is `None` if the node has never found it open.
+    fn new(rhythm: Rhythm, port: Option<Port>) -> Self {
+        let mut keeper = Keeper::new(Arc::default(), 60_000, HEARD_MS);
+        keeper.open(1, [10, 0, 0, 2].into());
+        keeper.set_rhythm(1, rhythm);
+        let client = ConnectedClient { node: 0, return_ms: 40_000, is_reachable: port.is_some(), registered: None };
+        let sent = Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() };
+        for key in SERVICES.map(|name| key(name, "10.0.0.1")) {
+            let batch = by_address(vec![(key.clone(), sent.clone())]).unwrap();
+            let (pending, command) = keeper.register(1, key.service, batch, Ok).unwrap().unwrap();
+            direct::carry_out(&keeper.registry, command, Stamp { time_us: 1, node: 0 }, HEARD_MS).outcome.unwrap();
+            keeper.settle(&pending, true, HEARD_MS);
+        }
+        Self { keeper, rhythm, port: port.unwrap_or(Port::Unknown), heard_ms: HEARD_MS, now_ms: HEARD_MS, probes: 0 }
+    }
+
+    /// Plays the transport and the committer for 100 ms. Returns whether clients get the instances.
+    fn tick(&mut self) -> bool {
+        self.now_ms += 100;
+        let silent_ms = self.now_ms - self.heard_ms;
+        if silent_ms >= self.rhythm.overdue_ms() {
+            self.keeper.note_overdue(&[(1, self.heard_ms)].into(), 0);
+        }
+        if silent_ms == MAX_SILENCE_MS {
+            self.keeper.close(1, self.now_ms);
+        }
+        for task in self.keeper.tick(self.now_ms, &Contacts::default(), &|_| self.heard_ms) {
+            match task {
+                Task::Run(command) => {
+                    drop(direct::carry_out(&self.keeper.registry, *command, Stamp::default(), self.now_ms))
+                }
+                Task::Probe(probe) if probe.orphan.is_none() => {
+                    self.probes += 1;
+                    self.keeper.probed(probe, self.port, self.now_ms);
+                }
+                _ => {}
+            }
+        }
+        let slots = SERVICES.map(|name| self.keeper.registry.find(&key(name, "10.0.0.1")).unwrap());
+        let offered = slots.iter().filter_map(|slot| slot.for_clients()).count();
+        assert!(offered % SERVICES.len() == 0, "{offered} are offered after {silent_ms} ms");
+        offered > 0
+    }
+
+    /// Returns the second of the silence in which clients lose the instances, if that is within `seconds` from now.
+    fn lost_within(&mut self, seconds: u64) -> Option<u64> {
+        (0..seconds * 10).any(|_| !self.tick()).then(|| (self.now_ms - self.heard_ms) / 1_000)
+    }
+}
+
+#[test]
+fn the_port_and_the_rhythm_decide_when_callers_lose_a_silent_client() {
+    let cases = [
+        (Some(Port::Silent), Some(15), Some(25)),
+        (Some(Port::Refused), Some(15), Some(25)),
+        (Some(Port::Unknown), Some(25), Some(25)),
+        (None, Some(25), Some(25)),
+        (Some(Port::Open), None, None),
+    ];
+    for (port, quick, slow) in cases {
+        let lost = [Rhythm::Quick, Rhythm::Slow].map(|rhythm| Provider::new(rhythm, port).lost_within(60));
+        assert_eq!(lost, [quick, slow], "{port:?}");
+    }
+}
+
+#[test]
+fn a_busy_process_gets_one_probe_for_each_silence() {
+    let mut provider = Provider::new(Rhythm::Quick, Some(Port::Open));
+    assert_eq!((provider.lost_within(20), provider.probes), (None, 1));
+    provider.heard_ms = provider.now_ms;
+    provider.port = Port::Silent;
+    assert_eq!(provider.lost_within(20), Some(15));
+}
+
+#[test]
+fn a_sign_of_life_heals_at_once() {
+    let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+    assert_eq!(provider.lost_within(20), Some(15));
+    provider.heard_ms = provider.now_ms;
+    assert!(provider.tick());
+    assert_eq!(provider.lost_within(20), Some(15));
+}
+
+#[test]
+fn some_silences_prove_nothing() {
+    let causes: [(&str, fn(&mut Keeper)); 4] = [
+        ("the client ends its connection", |keeper| keeper.close(1, HEARD_MS + 12_000)),
+        ("the user has set the time to return", |keeper| keeper.silences.is_patient = true),
+        ("the member is cut off", |keeper| keeper.registry.hearing().note_cut(Cut { since_ms: 0, until_ms: u64::MAX })),
+        ("the node could not hear", |keeper| keeper.registry.hearing().excuse(HEARD_MS + 12_000)),
+    ];
+    for (name, cause) in causes {
+        let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+        assert_eq!(provider.lost_within(12), None);
+        cause(&mut provider.keeper);
+        assert_eq!(provider.lost_within(39), None, "{name}");
+    }
+}
+
+#[test]
+fn one_living_holder_is_enough() {
+    let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+    provider.keeper.open(2, [10, 0, 0, 2].into());
+    for key in SERVICES.map(|name| key(name, "10.0.0.1")) {
+        let sent = (*provider.keeper.registry.fact(&key).unwrap()).clone();
+        provider.keeper.register(2, key.service.clone(), vec![(key, sent)], Ok).unwrap();
+    }
+    assert_eq!((provider.lost_within(60), provider.probes), (None, 0));
+}
+
+#[test]
+fn nothing_of_a_silence_is_kept_for_ever() {
+    for port in [Port::Open, Port::Silent] {
+        let mut provider = Provider::new(Rhythm::Quick, Some(port));
+        (0..600).for_each(|_| _ = provider.tick());
+        assert!(provider.keeper.silences.instances.is_empty() && provider.keeper.silences.ports.is_empty(), "{port:?}");
+    }
+}
