@@ -5,7 +5,8 @@
 //! connected. A heartbeat only stores the current time in memory, next to its instance. Each instance has a timer,
 //! which ends one timeout after the last known heartbeat. If no further heartbeat has arrived by then, this module asks
 //! the module `commit` to make the instance unhealthy or to remove it. After a restart, `takeover` makes an instance
-//! unhealthy earlier if another application has got its address.
+//! unhealthy earlier if another application has got its address. `isolation` notices when the node itself has lost
+//! its network.
 //!
 //! Clients of persistent instances send no heartbeats. Instead, the module [`checks`] connects to these instances.
 //!
@@ -16,6 +17,7 @@
 pub mod checks;
 pub mod counters;
 pub mod expiry;
+pub(crate) mod isolation;
 pub mod sweep;
 mod takeover;
 pub mod wheel;
@@ -63,6 +65,14 @@ pub struct Options {
     pub is_owner: IsOwner,
     /// Asks the other nodes whether they have received a heartbeat for an instance. `None` if there are no other nodes.
     pub ask: Option<AskPeers>,
+}
+
+/// Says how a node treats clients that it may be unable to hear.
+pub(crate) struct Patience {
+    /// How long an instance waits for a client that was connected to another member, in ms.
+    pub(crate) away_ms: u64,
+    /// `None` on a member, or if this is switched off.
+    pub(crate) isolation: Option<isolation::Watch>,
 }
 
 /// A function that asks the other nodes when they last received a heartbeat for an instance. It doesn't wait for their
@@ -156,7 +166,7 @@ impl Health {
     ) -> Result<Self> {
         Self::start_within(
             (Reach::default(), checks::IN_FLIGHT),
-            expiry::AWAY_MS,
+            Patience { away_ms: expiry::AWAY_MS, isolation: None },
             registry,
             commit,
             clock,
@@ -166,10 +176,10 @@ impl Health {
     }
 
     /// Works like [`Health::start`], but only checks the persistent instances that `reach` allows, `in_flight` at a
-    /// time. `away_ms` is how long an instance waits for a client that was connected to another node.
+    /// time.
     pub(crate) fn start_within(
         (reach, in_flight): (Reach, usize),
-        away_ms: u64,
+        Patience { away_ms, isolation }: Patience,
         registry: Arc<Registry>,
         commit: Commit,
         clock: AwakeClock,
@@ -195,6 +205,7 @@ impl Health {
         let restored = inbox.0.lock().ephemeral.clone();
         let mut health_loop = HealthLoop {
             takeovers: Takeovers::default(),
+            isolation,
             expiry: Expiry::new(
                 clock.now_ms(),
                 options.expire_instance,
@@ -241,6 +252,7 @@ struct HealthLoop {
     inbox: Inbox,
     expiry: Expiry,
     takeovers: Takeovers,
+    isolation: Option<isolation::Watch>,
     sweep: Option<Sweep>,
     is_owner: IsOwner,
     ask: Option<AskPeers>,
@@ -310,6 +322,7 @@ impl HealthLoop {
             added.into_iter().for_each(|added| self.takeovers.note(added, now_ms));
         }
         self.takeovers.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());
+        self.isolation.iter_mut().for_each(|watch| watch.tick(&self.registry, now_ms));
         let Expirations { commands, silent } = self.expiry.tick(&self.registry, now_ms, enabled, &*self.is_owner);
         if let Some(ask) = &self.ask {
             silent.into_iter().for_each(|key| ask(key));

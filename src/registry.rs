@@ -32,6 +32,7 @@ mod dated;
 pub mod digest;
 mod hearing;
 mod held;
+pub(crate) mod isolation;
 mod leases;
 pub(crate) mod life;
 mod lists;

@@ -22,6 +22,7 @@ use crate::model::configuration::Signature;
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
+use crate::net::conn::Conn;
 
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
@@ -35,6 +36,8 @@ pub struct Admitted {
     standing: Standing,
     /// The client's address, if the request changes something.
     address: Option<IpAddr>,
+    /// Whether the client is on another machine. Only requests over HTTP say this.
+    is_remote: bool,
     read_at: Option<Instant>,
     /// When the request came into the cluster, if it is of a kind that members forward.
     stamp: Option<Stamp>,
@@ -55,6 +58,16 @@ enum Who {
     User(Arc<Login>),
 }
 
+impl App {
+    /// Notes a request of any kind, because one from another machine shows that this node has its network.
+    #[inline]
+    pub(crate) fn note_request(&self, conn: &Conn) {
+        if conn.origin().is_remote() {
+            self.registry.hearing().isolation.note_request(self.clock.now_ms());
+        }
+    }
+}
+
 impl Admitted {
     fn new(who: Who, area: Area, standing: Standing) -> Self {
         Self {
@@ -62,6 +75,7 @@ impl Admitted {
             area,
             standing,
             address: None,
+            is_remote: false,
             read_at: None,
             stamp: None,
             forwarded: None,
@@ -101,6 +115,15 @@ impl Admitted {
     /// Adds the address of the client, which the journal shows beside a change.
     pub(crate) fn at(self, address: IpAddr) -> Self {
         Self { address: Some(address.to_canonical()), ..self }
+    }
+
+    /// Adds whether the request has come over `conn` from another machine.
+    pub(crate) fn over(self, conn: &Conn) -> Self {
+        Self { is_remote: conn.origin().is_remote(), ..self }
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        self.is_remote
     }
 
     /// Adds the time at which the transport began to read the request.

@@ -28,13 +28,17 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 10] = [
+const TROUBLES: [(&str, u64, Condition); 11] = [
     ("unfit", 1, |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
     ("leader", 1, |app| (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())),
     ("member", 10, down),
     ("clock", 1, wrong_clock),
+    ("isolated", 0, |app| {
+        let text = "no other machine answers, so the node keeps their silent instances";
+        app.registry.hearing().isolation.is_isolated().then(|| of_node(app, text))
+    }),
     ("disk", 0, |app| {
         (app.commit.budget().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),

@@ -67,6 +67,12 @@ impl Grpc {
         }
     }
 
+    /// Records that a message of the client has arrived.
+    pub(super) fn hear(&self, client: &Client) {
+        client.hear(self.app.clock.now_ms());
+        self.app.note_request(&client.conn);
+    }
+
     pub(super) fn all_clients(&self) -> Vec<Arc<Client>> {
         self.clients.lock().values().cloned().collect()
     }
@@ -74,6 +80,8 @@ impl Grpc {
     /// Silence before `reading_since_ms` closes no connection, because the node itself couldn't listen then.
     fn close_silent_connections(&self, now_ms: u64, reading_since_ms: u64) {
         let mut overdue = BTreeMap::new();
+        // Any answer from another machine rules an isolation out, and silent instances wait for that.
+        let needs_answer = self.app.registry.hearing().isolation.is_suspected();
         for client in self.all_clients() {
             let silent_ms = client.silent_ms(now_ms);
             let rhythm = client.rhythm();
@@ -87,7 +95,7 @@ impl Grpc {
                     "a client sends nothing; its connection is closed"
                 );
                 client.conn.close();
-            } else if silent_ms >= rhythm.silent_ms() {
+            } else if silent_ms >= rhythm.silent_ms() || (needs_answer && rhythm == Rhythm::Quick) {
                 question(&client);
             }
         }

@@ -148,7 +148,13 @@ impl Call<'_> {
     }
 
     fn link(&self) -> Link {
-        Link { number: self.client.number, ip: self.client.conn.peer().ip(), return_ms: self.introduction.return_ms }
+        let Client { number, ref conn, .. } = **self.client;
+        Link {
+            number,
+            ip: conn.peer().ip(),
+            is_remote: conn.origin().is_remote(),
+            return_ms: self.introduction.return_ms,
+        }
     }
 
     /// Returns the service and the clusters that the request is about.

@@ -166,7 +166,7 @@ pub(super) struct Call<'a> {
 impl Grpc {
     /// Answers one request.
     pub(super) async fn answer(self: &Arc<Self>, client: &Arc<Client>, payload: &Payload) -> Message {
-        client.hear(self.app.clock.now_ms());
+        self.hear(client);
         let begun = Instant::now();
         let (result, id) = match self.decode_head(client, payload).await {
             Ok(head) => (self.answer_type(client, payload, &head, begun).await, head.request.request_id),

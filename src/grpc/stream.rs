@@ -124,7 +124,7 @@ async fn read(grpc: Arc<Grpc>, client: &Client, mut incoming: Reader) {
     while let Ok(Some(bytes)) = incoming.next().await
         && let Ok(message) = Payload::read(bytes)
     {
-        client.hear(grpc.app.clock.now_ms());
+        grpc.hear(client);
         let Some(content) = messages::Request::read(message.json()) else { continue };
         match message.kind() {
             "ConnectionSetupRequest" => {

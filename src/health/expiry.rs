@@ -23,7 +23,7 @@ use super::wheel::Wheel;
 use crate::model::command::Command;
 use crate::model::return_time::NO_NODE;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS, Instance, InstanceKey};
-use crate::registry::life::{Life, Signs, Timeouts, life};
+use crate::registry::life::{Life, QUIET_MS, Signs, Timeouts};
 use crate::registry::{EXPIRY_GRACE_MS, Registry, Service, Slot};
 
 /// When a client has been silent for too long, a command removes its instance or makes it unhealthy. After this many
@@ -124,10 +124,13 @@ impl Expiry {
             healthy_ms: if healthy { with_grace(timeout_ms) } else { u64::MAX },
             listed_ms: if self.remove { with_grace(delete_ms) } else { u64::MAX },
             cut_off_ms: with_grace(self.away_ms),
+            quiet_ms: QUIET_MS,
         };
-        match life(&signs, timeouts, now_ms) {
+        match registry.verdict(&signs, timeouts, now_ms) {
             Life::Held => return Action::Wait(now_ms + slot.with(Instance::beat_timeout_ms).max(AGAIN_MS)),
-            Life::Unknown => return Action::Ask(now_ms + ASK_AGAIN_MS),
+            Life::Unknown if signs.quiet_ms.is_none() => return Action::Ask(now_ms + ASK_AGAIN_MS),
+            Life::Unknown if registry.hearing().isolation.is_isolated() => return Action::Wait(now_ms + AGAIN_MS),
+            Life::Unknown => return Action::Wait(now_ms + 2 * TICK_MS),
             Life::Silent => return Action::TurnUnhealthy,
             Life::Dead => return Action::Expire,
             Life::Heard => {}

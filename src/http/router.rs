@@ -93,6 +93,7 @@ impl Router {
     pub async fn answer(self: Arc<Self>, request: Request<Incoming>, conn: Arc<Conn>) -> Response<Full<Bytes>> {
         let began = Instant::now();
         let ((mut head, body), ip) = (request.into_parts(), conn.peer().ip());
+        self.app.note_request(&conn);
         peer::note_certificate(&self.app, &mut head.headers, &conn);
         if let Some(host) = peer::moved_host(&self.app, &head.headers, ip) {
             Box::pin(host.look_up()).await;
@@ -250,7 +251,7 @@ impl Router {
             }
         };
         let admitted = match (decision, route.refusal_page) {
-            (Ok(pass), _) => admitted.insert(pass.since(began)),
+            (Ok(pass), _) => admitted.insert(pass.since(began).over(conn)),
             (Err(refusal), Some(page)) => return page(&call, refusal),
             (Err(refusal), None) => return Ok(Step::Answer(refusal)),
         };

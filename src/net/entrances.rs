@@ -35,7 +35,8 @@ impl Entrances {
             Some(accepted) = accepted => accepted.map(|(stream, peer)| {
                 // If this option can't be set, answers are sent a little later, but nothing else goes wrong.
                 let _ = stream.set_nodelay(true);
-                (Arrival::Accepted(stream), Origin::new(peer, &connections.proxies))
+                let origin = Origin::new(peer, &connections.proxies).of(&stream);
+                (Arrival::Accepted(stream), origin)
             }),
             Some((stream, origin)) = handed_over => Ok((Arrival::HandedOver(stream), origin)),
             else => std::future::pending().await,

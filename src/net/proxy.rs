@@ -44,6 +44,8 @@ impl Proxies {
 #[derive(Debug)]
 pub(crate) struct Origin {
     socket: SocketAddr,
+    /// Whether `socket` is on another machine.
+    is_remote: bool,
     proxies: Arc<Proxies>,
     /// `None` unless `socket` is a trusted proxy.
     trust: Option<Box<Trust>>,
@@ -70,14 +72,29 @@ impl Origin {
     pub(crate) fn new(socket: SocketAddr, proxies: &Arc<Proxies>) -> Self {
         let networks = Arc::clone(&proxies.networks.read());
         let trust = is_within(&networks, socket.ip()).then(|| Box::new(Trust { networks, claims: Mutex::default() }));
-        Self { socket, proxies: Arc::clone(proxies), trust, has_request: AtomicBool::new(false) }
+        Self { socket, is_remote: false, proxies: Arc::clone(proxies), trust, has_request: AtomicBool::new(false) }
+    }
+
+    /// Finds out whether `stream` comes from another machine. A program that connects to its own machine does so from
+    /// the very address that it connects to.
+    pub(super) fn of(self, stream: &TcpStream) -> Self {
+        let ip = self.socket.ip().to_canonical();
+        let is_remote = !ip.is_loopback() && stream.local_addr().is_ok_and(|own| own.ip().to_canonical() != ip);
+        Self { is_remote, ..self }
+    }
+
+    /// Whether the client, or the proxy in front of it, is on another machine.
+    #[inline]
+    pub(crate) fn is_remote(&self) -> bool {
+        let is_other = |ip: IpAddr| !ip.is_loopback() && ip != self.socket.ip().to_canonical();
+        self.is_remote || self.named().is_some_and(|client| is_other(client.ip().to_canonical()))
     }
 
     /// Returns a copy for the server that takes the connection over, before its first request.
     pub(super) fn handed_over(&self) -> Self {
         let copy = |trust: &Trust| Trust { networks: trust.networks.clone(), claims: Mutex::new(*trust.claims.lock()) };
         let (trust, proxies) = (self.trust.as_deref().map(copy).map(Box::new), Arc::clone(&self.proxies));
-        Self { socket: self.socket, proxies, trust, has_request: AtomicBool::new(false) }
+        Self { socket: self.socket, is_remote: self.is_remote, proxies, trust, has_request: AtomicBool::new(false) }
     }
 
     /// Returns the address of the client.

@@ -180,9 +180,11 @@ async fn serve_metrics(main: Server, listener: TcpListener, app: Arc<App>) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(address, "metrics are served on a separate port");
     let context = app.context.clone();
-    let collect = Arc::new(move || Ok((app.actuator.collect)()? + &incidents::metrics::page(&app, None)));
+    let counted = app.clone();
+    let collect = Arc::new(move || Ok((counted.actuator.collect)()? + &incidents::metrics::page(&counted, None)));
     let alone = Arc::new(MetricsServer { context, collect });
-    let answer = move |request, _: Arc<Conn>| {
+    let answer = move |request, conn: Arc<Conn>| {
+        app.note_request(&conn);
         let alone = alone.clone();
         async move { alone.answer(request).await }
     };

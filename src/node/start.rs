@@ -162,9 +162,12 @@ impl Parts {
         };
         let allowed = &config.added.checks;
         let reach = Reach { networks: allowed.networks.clone(), allows_names: allowed.allows_names };
-        let away_ms = config.added.waits.member_lost_ms;
+        let longest_ms = config.restore.max_downtime_ms;
+        let isolation = (config.standalone && allowed.detects_isolation && longest_ms > 0)
+            .then(|| health::isolation::Watch::new(&registry, reach.clone(), longest_ms));
+        let patience = health::Patience { away_ms: config.added.waits.member_lost_ms, isolation };
         let inbox = restored.audience.health.clone();
-        let health = Health::start_within((reach, checks), away_ms, registry, commit, clock, inbox, options)?;
+        let health = Health::start_within((reach, checks), patience, registry, commit, clock, inbox, options)?;
         Ok(self.health.insert(health).counters())
     }
 

@@ -5,12 +5,14 @@
 //! | has just started, or accepted no connections | its whole timeout again |
 //! | was paused | the length of the pause on top |
 //! | is [cut off](Cut) | the wait of a lost member's client, unless it has sent heartbeats here since |
+//! | is [isolated](Isolation) | its whole timeout afterwards, once, unless its service has a living instance |
 //! | [could not check](Unchecked) its heartbeats | its timeout from the last of them, for at most a day |
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use parking_lot::RwLock;
 
+use super::isolation::Isolation;
 use super::unchecked::Unchecked;
 
 /// Beyond this number, the two oldest pauses count as one.
@@ -40,6 +42,7 @@ pub(crate) struct Hearing {
     woken_ms: AtomicU64,
     pauses: RwLock<Vec<Pause>>,
     cut: RwLock<Cut>,
+    pub(crate) isolation: Isolation,
     pub(crate) unchecked: Unchecked,
 }
 

@@ -33,7 +33,7 @@ pub struct Slot {
     /// The second in which the instance was added. It wraps around after 18 hours, so that it fits into the padding.
     arrival_s: AtomicU16,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`], [`LATE`] and [`PRESUMED_DEAD`].
+    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`] and [`REMOTE`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -59,8 +59,10 @@ const REMOVING: u64 = 1 << 63;
 const LATE: u64 = 1 << 61;
 /// Bit in `last_beat`, see [`Slot::is_presumed_dead`].
 const PRESUMED_DEAD: u64 = 1 << 60;
+/// Bit in `last_beat`, see [`Slot::is_remote`].
+const REMOTE: u64 = 1 << 59;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = PRESUMED_DEAD - 1;
+const TIME: u64 = REMOTE - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -201,7 +203,8 @@ impl Slot {
     /// Notes a heartbeat that the client sent at `now_ms`. This takes no lock.
     #[must_use = "a beat that comes too late must not be acknowledged"]
     pub fn beat(&self, now_ms: u64) -> Arrival {
-        let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & PRESUMED_DEAD));
+        let noted =
+            self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & (PRESUMED_DEAD | REMOTE)));
         match noted {
             Ok(before) if before & (FADING | PRESUMED_DEAD) == 0 => Arrival::InTime,
             Ok(_) => Arrival::Late,
@@ -265,6 +268,17 @@ impl Slot {
 
     pub(crate) fn end_presumption(&self) {
         self.last_beat.fetch_and(!PRESUMED_DEAD, Ordering::Relaxed);
+    }
+
+    /// Whether the client is on another machine, has been heard more than once, and has not ended its connection. The
+    /// loss of this node's network would explain its silence then.
+    pub(crate) fn is_remote(&self) -> bool {
+        self.last_beat.load(Ordering::Relaxed) & REMOTE != 0
+    }
+
+    #[inline]
+    pub(crate) fn set_remote(&self, is_remote: bool) {
+        let _ = self.update(|before| ((before & REMOTE != 0) != is_remote).then_some(before ^ REMOTE));
     }
 
     fn decide(&self, last_beat_ms: u64, decision: u64) -> bool {

@@ -37,6 +37,8 @@ settings! {
         pub(crate) networks: Vec<IpNet> = key("nacre.health.allow-networks", ""), value::networks;
         /// Whether host names are looked up although `networks` is not empty.
         pub(crate) allows_names: bool = key("nacre.health.allow-names", "false"), boolean;
+        /// Whether a single node keeps silent instances while it seems to have lost its network.
+        pub(crate) detects_isolation: bool = key("nacre.health.detect-isolation", "true"), boolean;
     }
 }
 

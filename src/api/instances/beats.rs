@@ -35,6 +35,12 @@ pub fn record_beat(slot: &Slot, now_ms: u64) -> Option<bool> {
     }
 }
 
+/// Notes from where a client has sent a further sign of life.
+#[inline]
+pub(super) fn note_origin(slot: &Slot, admitted: &Admitted) {
+    slot.set_remote(admitted.is_remote() && slot.is_ephemeral());
+}
+
 /// Finds the instance of a heartbeat. Outside of the named cluster, persistent instances and those of gRPC clients don't
 /// count, because they send no heartbeats. If several clusters have the address, the instance counts as unknown, so that
 /// its client registers again.
@@ -50,7 +56,7 @@ fn target(registry: &Registry, service: &Service, place: Place<'_>, search: Sear
 #[inline]
 pub(crate) fn beat(
     app: &App,
-    _: &Admitted,
+    admitted: &Admitted,
     (namespace, name): (&str, &str),
     place: Place<'_>,
     search: Search,
@@ -58,6 +64,7 @@ pub(crate) fn beat(
     let service = app.registry.service(namespace, name)?;
     let slot = target(&app.registry, &service, place, search)?;
     let heals = record_beat(&slot, app.clock.now_ms())?;
+    note_origin(&slot, admitted);
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }

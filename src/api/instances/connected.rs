@@ -58,6 +58,8 @@ pub(crate) struct Link {
     pub(crate) number: u64,
     /// The address of the client. Behind a proxy, it is not yet known when the connection opens.
     pub(crate) ip: IpAddr,
+    /// Whether the client is on another machine.
+    pub(crate) is_remote: bool,
     /// How long its kind of client may take to return, in ms.
     pub(crate) return_ms: u32,
 }
@@ -157,8 +159,12 @@ impl Connected {
         let instances = keeper::by_address(instances)?;
         age::check(&self.app, admitted).await?;
         let enqueue = |command| api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp());
-        let Some((pending, outcome)) =
-            self.keeper.lock().locate(link.number, link.ip).register(link.number, service, instances, enqueue)?
+        let Some((pending, outcome)) = self.keeper.lock().locate(link.number, link.ip, link.is_remote).register(
+            link.number,
+            service,
+            instances,
+            enqueue,
+        )?
         else {
             return Ok(Done::TooLate);
         };

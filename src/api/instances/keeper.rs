@@ -134,6 +134,8 @@ pub struct Pending {
 struct Connection {
     /// The only IP address at which the node may try the ports of this client.
     ip: IpAddr,
+    /// Whether the client is on another machine.
+    is_remote: bool,
     rhythm: Rhythm,
     /// The held instances of each service, each with the number of its registration.
     services: BTreeMap<ServiceKey, Vec<(u64, InstanceKey)>>,
@@ -220,12 +222,16 @@ impl Keeper {
     /// Adds a connection that comes from `ip`.
     pub fn open(&mut self, connection: u64, ip: IpAddr) {
         let (rhythm, services, unremoved) = Default::default();
-        self.connections.insert(connection, Connection { ip: ip.to_canonical(), rhythm, services, unremoved });
+        let opened = Connection { ip: ip.to_canonical(), is_remote: false, rhythm, services, unremoved };
+        self.connections.insert(connection, opened);
     }
 
     /// Records the address of the client of a connection, which a proxy may name after the connection has opened.
-    pub(crate) fn locate(&mut self, connection: u64, ip: IpAddr) -> &mut Self {
-        self.connections.entry(connection).and_modify(|open| open.ip = ip.to_canonical());
+    pub(crate) fn locate(&mut self, connection: u64, ip: IpAddr, is_remote: bool) -> &mut Self {
+        if let Some(open) = self.connections.get_mut(&connection) {
+            open.ip = ip.to_canonical();
+            open.is_remote = is_remote;
+        }
         self
     }
 
@@ -434,7 +440,9 @@ impl Keeper {
         }
         self.holds.remove(key);
         self.unopened.remove(key);
-        self.silences.note_release(key, now_ms);
+        if !self.silences.note_release(key, now_ms) {
+            self.registry.find(key).inspect(|slot| slot.set_remote(false));
+        }
         // The wait for the client begins now, and not with the last heartbeat. That looks like a sign of life, so
         // it is left out if the peers have given the instance up, and the client has not objected.
         if let Some(slot) = self.registry.find(key).filter(|_| self.registry.is_connected(key))

@@ -52,7 +52,8 @@ impl Members {
 
     /// Like `send`, with what the sender knows about signs of life. Returns for each member whether clients get the instance.
     fn report(&mut self, from: usize, to: usize) -> [bool; 3] {
-        let mut copy = self.0[from].known(&key_at("a"), Now { awake_ms: self.1 + 1_000, ..Now::default() }).unwrap();
+        let now = Now { awake_ms: self.1 + 1_000, cluster_us: 0, wall_ms: 0 };
+        let mut copy = self.0[from].known(&key_at("a"), now).unwrap();
         copy.note_sender(from as u32);
         self.run(to, Command::Merge(Facts { services: Vec::new(), instances: vec![copy] }));
         self.0.each_ref().map(|registry| registry.find(&key_at("a")).unwrap().for_clients().is_some())

@@ -98,6 +98,10 @@ const NODE: Table = &[
         "时钟比多数节点快 {} 秒，已改用它们的时间",
     ),
     ("the clock is {} s behind most members, so this one uses their dates", "时钟比多数节点慢 {} 秒，已改用它们的时间"),
+    (
+        "no other machine answers, so the node keeps their silent instances",
+        "其他机器均无响应，节点将保留它们未上报心跳的实例",
+    ),
     ("there is no space left for a compaction", "没有足够的空间进行压缩"),
     ("the backup to {} has failed: {}", "备份到 {} 失败：{}"),
     ("the backup to {} is overdue", "到 {} 的备份已逾期"),
@@ -127,6 +131,7 @@ const NAMES: Table = &[
     ("leader", "主节点"),
     ("member", "集群成员"),
     ("clock", "时钟"),
+    ("isolated", "网络隔离"),
     ("disk", "磁盘"),
     ("backup", "备份"),
     ("directory", "LDAP 目录"),

@@ -13,7 +13,7 @@ use ipnet::IpNet;
 use crate::model::address::is_within;
 
 /// The hosts that health checks may contact. The default value allows all of them.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Reach {
     /// The allowed networks. An empty list allows every address and every host name.
     pub(crate) networks: Vec<IpNet>,
@@ -23,7 +23,7 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// Returns whether a check may connect to `ip`. An IPv4 address that is mapped to IPv6 counts as IPv4.
-    pub(super) fn allows(&self, ip: IpAddr) -> bool {
+    pub(in crate::health) fn allows(&self, ip: IpAddr) -> bool {
         self.networks.is_empty() || is_within(&self.networks, ip)
     }
 

@@ -15,7 +15,7 @@ use super::{Keeper, Port, Probe, Task, address};
 use crate::model::InstanceKey;
 use crate::model::command::Command;
 use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
-use crate::registry::life::{Life, Signs, Timeouts, life};
+use crate::registry::life::{Life, Signs, Timeouts};
 use crate::registry::{Arrival, Lookup, Registry, Service, Slot};
 
 /// A port is probed again, and a lost command is repeated, after this many ms.
@@ -59,11 +59,13 @@ impl Silences {
         }
     }
 
-    /// Notes that the last holder has let go of an instance.
-    pub(super) fn note_release(&mut self, key: &InstanceKey, now_ms: u64) {
-        if self.instances.get(key).is_some_and(|silence| now_ms < silence.heard_ms + MAX_SILENCE_MS) {
+    /// Notes that the last holder has let go of an instance. Returns whether a silence is the reason, which goes on.
+    pub(super) fn note_release(&mut self, key: &InstanceKey, now_ms: u64) -> bool {
+        let goes_on = self.instances.get(key).is_some_and(|silence| now_ms >= silence.heard_ms + MAX_SILENCE_MS);
+        if !goes_on {
             self.instances.remove(key);
         }
+        goes_on
     }
 }
 
@@ -90,7 +92,7 @@ impl Silence {
         }
         let silent_from_ms = self.heard_ms.max(from_ms).max(excused_ms);
         let signs = Signs { is_held: false, silent_from_ms, ..registry.signs(service, slot, now_ms) };
-        life(&signs, timeouts, now_ms) == Life::Silent
+        registry.verdict(&signs, timeouts, now_ms) == Life::Silent
     }
 }
 

@@ -88,7 +88,9 @@ impl Keeper {
                 hold.sent = known;
             }
         }
-        let own_ip = self.connections.get(&hold.connection).map(|open| open.ip);
+        let open = self.connections.get(&hold.connection);
+        self.registry.find(&key).inspect(|slot| slot.set_remote(open.is_some_and(|open| open.is_remote)));
+        let own_ip = open.map(|open| open.ip);
         if !is_reachable(&hold.sent) && address(&key).is_some_and(|address| Some(address.ip()) == own_ip) {
             self.unopened.entry(key).or_insert(Retry::begin(now_ms));
         }
@@ -104,15 +106,17 @@ impl Keeper {
             now_ms < heard_ms + hold.rhythm(&self.connections).silent_ms()
                 && !self.registry.hearing().is_stale(heard_ms)
         };
-        let alive = self.holds.iter().filter(|(_, holds)| holds.iter().any(is_alive));
-        let mut alive: Vec<_> = alive.map(|(key, _)| key.clone()).collect();
+        let is_remote = |hold: &Hold| self.connections.get(&hold.connection).is_some_and(|open| open.is_remote);
+        let alive = self.holds.iter().filter_map(|(key, holds)| Some((key, holds.iter().find(|hold| is_alive(hold))?)));
+        let mut alive: Vec<_> = alive.map(|(key, hold)| (key.clone(), is_remote(hold))).collect();
         // A seed of the simulation has to give the same tasks in each run.
         alive.sort_unstable();
         let must_report = self.registry.must_report();
-        for key in alive {
+        for (key, is_remote) in alive {
             self.review(&key, now_ms);
             let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
             let Some(slot) = slot else { continue };
+            slot.set_remote(is_remote);
             if slot.beat(now_ms) == Arrival::Late {
                 self.tasks.push(Task::Run(Command::TurnHealthy(key.clone()).into()));
             }
@@ -393,7 +397,7 @@ mod tests {
     #[test]
     fn many_closed_ports_take_turns() {
         let mut holders = Holders::new(&[Rhythm::Quick]);
-        holders.keeper.locate(1, [10, 0, 0, 1].into());
+        holders.keeper.locate(1, [10, 0, 0, 1].into(), false);
         let ports: Vec<u16> = (1..).take(5 * MAX_PROBES).collect();
         let (pending, command) = holders.begin_batch(1, &ports);
         holders.run(command);

@@ -1,0 +1,81 @@
+//! Remembers whether a single node is *isolated*, which means that it has lost its own network.
+//!
+//! The node is *quiet* since the latest request from another machine. When a remote instance is about to be taken from
+//! callers during such a quiet, it waits until `health::isolation` has found out why.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
+use foldhash::HashSet;
+use parking_lot::RwLock;
+
+use super::Service;
+
+/// What the node knows about a quiet. Each quiet is named by the time of the request before it, in ms.
+#[derive(Debug, Default)]
+pub(crate) enum Finding {
+    /// Nobody looks for an isolation, because the node is a member or that is switched off.
+    #[default]
+    Unwatched,
+    /// This quiet is no isolation. A later one may be.
+    RuledOut(u64),
+    Suspected,
+    /// The set has the numbers of the services that still have a living instance.
+    Isolated(u64, HashSet<u64>),
+}
+
+#[derive(Default)]
+pub(crate) struct Isolation {
+    request_ms: AtomicU64,
+    /// Whether an instance waits for a finding.
+    is_asked: AtomicBool,
+    finding: RwLock<Finding>,
+}
+
+impl Isolation {
+    /// Notes a request from another machine.
+    #[inline]
+    pub(crate) fn note_request(&self, now_ms: u64) {
+        // Most requests only read, so that the cores can share the value.
+        if self.request_ms() < now_ms {
+            self.request_ms.store(now_ms, Relaxed);
+        }
+    }
+
+    pub(crate) fn request_ms(&self) -> u64 {
+        self.request_ms.load(Relaxed)
+    }
+
+    pub(super) fn ask(&self) {
+        self.is_asked.store(true, Relaxed);
+    }
+
+    pub(crate) fn is_asked(&self) -> bool {
+        self.is_asked.load(Relaxed)
+    }
+
+    pub(crate) fn set(&self, finding: Finding) {
+        *self.finding.write() = finding;
+        self.is_asked.store(false, Relaxed);
+    }
+
+    pub(crate) fn is_suspected(&self) -> bool {
+        matches!(*self.finding.read(), Finding::Suspected)
+    }
+
+    pub(crate) fn is_isolated(&self) -> bool {
+        matches!(*self.finding.read(), Finding::Isolated(..))
+    }
+
+    /// Returns for how many ms the node has been quiet, if that may excuse the remote instances of `service`.
+    pub(super) fn quiet_ms(&self, service: &Service, now_ms: u64) -> Option<u64> {
+        let request_ms = self.request_ms();
+        let since_ms = match &*self.finding.read() {
+            Finding::Unwatched => None,
+            Finding::RuledOut(quiet) => (*quiet != request_ms).then_some(request_ms),
+            Finding::Suspected => Some(request_ms),
+            // A request doesn't end this at once, because all timeouts have to begin anew first.
+            Finding::Isolated(quiet, served) => (!served.contains(&service.number())).then_some(*quiet),
+        };
+        since_ms.map(|since_ms| now_ms.saturating_sub(since_ms))
+    }
+}
