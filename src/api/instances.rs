@@ -30,6 +30,7 @@ use crate::api::{self, Admitted, App};
 use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
+use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::Lifetime;
 use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
 use crate::model::{HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format};
@@ -118,7 +119,10 @@ impl Request {
         if request.is_switch(registry, node) {
             return Self { dialect: Dialect::Nacos1, ..request }.update(registry, Verb::Put);
         }
-        let instance = request.described()?;
+        let mut instance = request.described()?;
+        if request.is_of_library && request.key.ephemeral {
+            instance.version = Version::of_client(Stamp::default());
+        }
         Ok(Command::Register(request.key, instance))
     }
 

@@ -236,6 +236,9 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::OverrideAnew(key, patch) => connected::patch_anew(registry, key, patch, stamp),
         Command::Override(key, patch) => connected::patch(registry, key, patch, stamp),
         Command::ResetOverride(key) => connected::edit(registry, key, |parts| parts.reset(stamp)),
+        Command::PutBack(key, sent, seen) if sent.connected_client().is_none() => {
+            instance::describe(registry, key, sent, *seen)
+        }
         Command::PutBack(key, sent, seen) => {
             connected::put_back(registry, key, &instance::with_id(visible, key, sent.clone()), *seen, stamp, now_ms)
         }

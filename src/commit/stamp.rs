@@ -54,6 +54,10 @@ pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, follower: Option<u32>
         return false;
     }
     match instance {
+        // An update begins with a copy of the instance, so only a registration has no stamp yet.
+        Some(instance) if instance.version == Version::of_client(Stamp::default()) => {
+            Arc::make_mut(instance).version = Version::of_client(stamp);
+        }
         Some(instance) => Arc::make_mut(instance).version = Version::new(stamp),
         None if registry.is_member() => *instance = Some(Arc::new(Instance::tombstone(Version::new(stamp)))),
         None => {}

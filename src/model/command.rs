@@ -125,8 +125,8 @@ pub enum Command {
     OverrideAnew(InstanceKey, Patch),
     /// Lets all fields of a connected client's instance follow the client again.
     ResetOverride(InstanceKey),
-    /// Puts back what an open connection has registered, unless the instance no longer has the given stamp. `None`
-    /// stands for an instance that this node doesn't know.
+    /// Puts back what an open connection has registered or a heartbeat describes, unless the instance no longer has the
+    /// given stamp. `None` stands for an instance that this node doesn't know.
     PutBack(InstanceKey, Instance, Option<Stamp>),
     /// Ends the instance of a connected client that is gone for good, and with it the override. Nothing happens if the
     /// instance no longer has the given stamp.

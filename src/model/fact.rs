@@ -54,10 +54,24 @@ pub struct Version {
     pub mark: u32,
 }
 
+/// The mark begins at this number instead of 0 if the weight and the metadata are known to be those of a client that
+/// sends heartbeats. Any other change, also by an earlier release, sets it back to 0.
+const CLIENT_MARK: u32 = 1 << 31;
+
 impl Version {
     /// Returns the version that an instance gets when a request changes it. `stamp` contains the time of this request.
     pub fn new(stamp: Stamp) -> Self {
         Self { stamp, mark: 0 }
+    }
+
+    /// Like [`new`](Self::new), for values that come from the instance's own client.
+    pub(crate) fn of_client(stamp: Stamp) -> Self {
+        Self { stamp, mark: CLIENT_MARK }
+    }
+
+    /// Whether it is known that no operator has set the weight or the metadata.
+    pub(crate) fn is_of_client(self) -> bool {
+        self.mark >= CLIENT_MARK
     }
 
     /// Returns whether the instance has expired because its client stopped sending heartbeats. `mark` goes up by one

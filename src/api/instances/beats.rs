@@ -1,7 +1,12 @@
 //! Records the heartbeats of instances.
 //!
 //! Heartbeats are by far the most frequent requests, so they usually only update a time in memory. One needs a command
-//! only if it makes an unhealthy instance healthy again.
+//! only if it makes an unhealthy instance healthy again, or says something new about a restored one.
+//!
+//! An application that was deployed while the node was down may never register, because its heartbeats find the instance
+//! of the old process. So a restored instance takes the weight and the metadata of its first heartbeat. That must not undo
+//! an operator's change, so the old values have to be the client's own: its library has registered them, or one of its
+//! heartbeats has repeated them.
 
 use std::sync::Arc;
 
@@ -11,14 +16,39 @@ use crate::api::owner::recovery;
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::command::Command;
-use crate::model::{InstanceKey, ServiceKey};
+use crate::model::lifetime::Lifetime;
+use crate::model::{Instance, InstanceKey, Metadata, ServiceKey};
 use crate::registry::{Arrival, Registry, Service, Slot, digest};
 
-/// The instance of a heartbeat that has been recorded.
+/// What follows from a heartbeat that has been recorded.
 pub(crate) struct Heard {
-    pub(crate) slot: Arc<Slot>,
-    /// Its key, if it has to be [healed](heal) before the client gets its answer.
-    pub(crate) to_heal: Option<InstanceKey>,
+    /// The time between two heartbeats, if the metadata of the instance set one.
+    pub(crate) interval_ms: Option<u64>,
+    /// What has to be [done](finish) before the client gets its answer. This is usually nothing.
+    pub(crate) commands: Vec<Command>,
+}
+
+/// The values in a heartbeat that describes its instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Values<'b> {
+    /// This is 0 if the heartbeat has none.
+    pub(crate) weight: f64,
+    pub(crate) metadata: &'b Metadata,
+}
+
+impl Values<'_> {
+    /// Returns the values that the instance has to be stored with as its client's own, unless it stays as it is.
+    /// `is_heard` says whether the client has given a sign of life before, since the start.
+    fn to_store(self, known: &Instance, is_heard: bool) -> Option<Instance> {
+        let is_own = known.version.is_of_client();
+        if (is_own && is_heard) || self.metadata.is_empty() || known.lifetime != Lifetime::Beats {
+            return None;
+        }
+        let weight = if is_own && self.weight == 0.0 { known.weight } else { self.weight };
+        let differs = weight != known.weight || known.metadata.as_ref() != Some(self.metadata);
+        let is_news = if is_own { differs } else { !differs };
+        is_news.then(|| Instance { weight, metadata: Some(self.metadata.clone()), ..known.clone() })
+    }
 }
 
 /// Records the heartbeat of a listed instance at `now_ms`. Returns whether a command has to make it healthy again, or
@@ -60,17 +90,34 @@ pub(crate) fn beat(
     (namespace, name): (&str, &str),
     place: Place<'_>,
     search: Search,
+    values: Option<Values<'_>>,
 ) -> Option<Heard> {
     let service = app.registry.service(namespace, name)?;
     let slot = target(&app.registry, &service, place, search)?;
+    let to_store = values.filter(|_| slot.is_ephemeral()).and_then(|values| {
+        let is_heard = app.registry.is_heard(&service, &slot);
+        slot.with(|known| values.to_store(known, is_heard))
+    });
     let heals = record_beat(&slot, app.clock.now_ms())?;
     note_origin(&slot, admitted);
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }
     recovery::note_instance(app, || slot.key(service.key()));
-    let to_heal = heals.then(|| slot.key(service.key()));
-    Some(Heard { slot, to_heal })
+    let mut heard = Heard { interval_ms: slot.with(Instance::beat_interval_ms), commands: Vec::new() };
+    if let Some(instance) = to_store {
+        let version = instance.version;
+        heard.interval_ms = instance.beat_interval_ms();
+        let command = Command::PutBack(slot.key(service.key()), instance, Some(version.stamp));
+        if version.is_of_client() {
+            heard.commands.push(command);
+        } else {
+            // Clients see no difference, so nobody waits. A full queue only leaves the values unconfirmed.
+            let _ = app.commit.post(command);
+        }
+    }
+    heard.commands.extend(heals.then(|| Command::TurnHealthy(slot.key(service.key()))));
+    Some(heard)
 }
 
 /// Pauses the timeout of the instance that an unchecked heartbeat names, and changes nothing else.
@@ -82,9 +129,12 @@ pub(crate) fn pause(app: &App, Pausable(key): &Pausable, place: Place<'_>, searc
     }
 }
 
-/// Makes an instance healthy again after its heartbeat. [`beat`] leaves this out, so that it never waits.
-pub(crate) async fn heal(app: &App, admitted: &Admitted, key: InstanceKey) -> Result<()> {
-    api::change(app, admitted, Command::TurnHealthy(key)).await.map(drop)
+/// Carries out the commands of a heartbeat. [`beat`] leaves this out, so that it never waits.
+pub(crate) async fn finish(app: &App, admitted: &Admitted, commands: Vec<Command>) -> Result<()> {
+    for command in commands {
+        api::change(app, admitted, command).await?;
+    }
+    Ok(())
 }
 
 /// Records a heartbeat that this node forwards to the owner of the service. So this node knows that the client is alive,
@@ -110,4 +160,39 @@ pub(crate) fn hear(
         let service = ServiceKey::new(namespace, name);
         InstanceKey { service, cluster: cluster.into(), ip: ip.into(), port, ephemeral: true }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fact::{Stamp, Version};
+    use crate::model::fixtures::with_metadata;
+
+    #[test]
+    fn only_the_first_heartbeat_changes_only_the_clients_own_values() {
+        let [own, unknown] = [Version::of_client(Stamp::default()), Version::default()];
+        // The instance has the weight 2 and version 1. The last column is what gets stored.
+        let cases = [
+            (own, false, (5.0, "2"), Some((5.0, "2"))),
+            (own, false, (5.0, "1"), Some((5.0, "1"))),
+            (own, false, (0.0, "2"), Some((2.0, "2"))),
+            (own.flipped().flipped(), false, (2.0, "2"), Some((2.0, "2"))),
+            (own, false, (2.0, "1"), None),
+            (own, false, (5.0, ""), None),
+            (own, true, (5.0, "2"), None),
+            (unknown, false, (5.0, "2"), None),
+            (unknown, true, (0.0, "1"), None),
+            (unknown, true, (2.0, "1"), Some((2.0, "1"))),
+        ];
+        let instance = |(weight, version): (f64, &str)| Instance {
+            weight,
+            ..with_metadata(&[("version", version)][..usize::from(!version.is_empty())])
+        };
+        for (version, is_heard, sent, expected) in cases {
+            let Instance { weight, metadata, .. } = instance(sent);
+            let values = Values { weight, metadata: &metadata.unwrap() };
+            let stored = values.to_store(&Instance { version, ..instance((2.0, "1")) }, is_heard);
+            assert_eq!(stored, expected.map(instance), "{version:?} {is_heard} {sent:?}");
+        }
+    }
 }

@@ -4,10 +4,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{Resolved, Step, Visible, check_row, connected};
+use super::{Resolved, Source, Step, Visible, check_row, connected};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
-use crate::model::fact::Stamp;
+use crate::model::fact::{Stamp, Version};
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_storable_name, is_cluster_name};
 
@@ -107,6 +107,23 @@ fn register_numbered(
     steps.push(Step::put(key.clone(), instance, found, true));
     steps.extend(revival);
     Resolved::steps(steps)
+}
+
+/// Gives a listed instance the weight and the metadata of a heartbeat, unless it has changed since `seen`. The new version
+/// loses against every later request, so it undoes nothing that an operator has done through another member.
+pub(super) fn describe(
+    registry: &Registry,
+    key: &InstanceKey,
+    sent: &Instance,
+    seen: Option<Stamp>,
+) -> Result<Resolved> {
+    let found = registry.look_up(key);
+    let known = found.slot.as_ref().map(|slot| slot.instance()).filter(|known| Some(known.version.stamp) == seen);
+    let Some(known) = known else { return Ok(Resolved::nothing()) };
+    let version = Version::of_client(known.version.stamp.successor());
+    let instance = Instance { weight: sent.weight, metadata: sent.metadata.clone(), version, ..(*known).clone() };
+    let row = Row::Instance(key.clone(), Some(Arc::new(instance)));
+    Resolved::steps(vec![Step::Row { row, found, source: Source::Peer { heard_ms: 0 } }])
 }
 
 /// Returns a registration that is put back, with its id. Another instance may have got its former number.

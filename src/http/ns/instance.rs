@@ -15,8 +15,9 @@ use bytes::Bytes;
 use hyper::Method;
 
 use crate::api::accounts::directory::claim::Claim;
+use crate::api::instances::beats::{Heard, Values};
 use crate::api::instances::lists::{self, Slot};
-use crate::api::instances::{self, Dialect, Request, Verb, beats::Heard};
+use crate::api::instances::{self, Dialect, Request, Verb};
 use crate::api::services::{self, check_format};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, RequestedService, Step, missing};
@@ -209,8 +210,11 @@ pub fn beat_of<'c>(
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Result<Step> {
     let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service)?;
-    let answer = |slot: &Slot| Reply::json(answer_beat(call, slot.with(Instance::beat_interval_ms)));
-    match (beat_known(call, &named, (&cluster, &ip, port), answer)?, &full) {
+    let answer = |interval_ms| Reply::json(answer_beat(call, interval_ms));
+    let values = full
+        .as_ref()
+        .and_then(|beat| Some(Values { metadata: beat.metadata.as_ref()?, weight: bounded_weight(beat.weight) }));
+    match (beat_known(call, &named, (&cluster, &ip, port), values, answer)?, &full) {
         (Some(step), _) => Ok(step),
         (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
         (None, None) => {
@@ -222,19 +226,22 @@ pub fn beat_of<'c>(
 }
 
 /// Records a heartbeat of the instance with this cluster, IP address and port. `answer` builds the answer to the
-/// client. Returns `None` if the instance is unknown.
+/// client from the instance's own interval. Returns `None` if the instance is unknown.
 pub(in crate::http) fn beat_known(
     call: &Call<'_>,
     named: &RequestedService<'_>,
     place: (&str, &str, i32),
-    answer: impl FnOnce(&Slot) -> Reply,
+    values: Option<Values<'_>>,
+    answer: impl FnOnce(Option<u64>) -> Reply,
 ) -> Result<Option<Step>> {
-    let heard =
-        instances::beats::beat(call.app, &*call.admitted()?, (named.namespace, &named.name), place, call.search());
-    let Some(Heard { slot, to_heal }) = heard else { return Ok(None) };
-    let answer = Step::Answer(answer(&slot));
-    let Some(key) = to_heal else { return Ok(Some(answer)) };
-    call.change(|app, by| async move { instances::beats::heal(&app, &by, key).await.map(|()| answer) }).map(Some)
+    let service = (named.namespace, &*named.name);
+    let heard = instances::beats::beat(call.app, &*call.admitted()?, service, place, call.search(), values);
+    let Some(Heard { interval_ms, commands }) = heard else { return Ok(None) };
+    let answer = Step::Answer(answer(interval_ms));
+    if commands.is_empty() {
+        return Ok(Some(answer));
+    }
+    call.change(|app, by| async move { instances::beats::finish(&app, &by, commands).await.map(|()| answer) }).map(Some)
 }
 
 /// The instance that a heartbeat is for.
