@@ -80,8 +80,7 @@ impl Grpc {
     /// Silence before `reading_since_ms` closes no connection, because the node itself couldn't listen then.
     fn close_silent_connections(&self, now_ms: u64, reading_since_ms: u64) {
         let mut overdue = BTreeMap::new();
-        // Any answer from another machine rules an isolation out, and silent instances wait for that.
-        let needs_answer = self.app.registry.hearing().isolation.is_suspected();
+        let needs_answer = self.instances.needs_answer();
         for client in self.all_clients() {
             let silent_ms = client.silent_ms(now_ms);
             let rhythm = client.rhythm();

@@ -112,6 +112,11 @@ impl Connected {
         self.keeper.lock().set_rhythm(connection, rhythm);
     }
 
+    /// Whether silent instances wait for any message from another machine, which would rule an isolation out.
+    pub(crate) fn needs_answer(&self) -> bool {
+        self.app.registry.hearing().isolation.is_suspected()
+    }
+
     /// See [`Keeper::note_overdue`].
     pub(crate) fn note_overdue(&self, heard_ms: &BTreeMap<u64, u64>, reading_since_ms: u64) {
         self.keeper.lock().note_overdue(heard_ms, reading_since_ms);
