@@ -38,6 +38,8 @@ mod firewall;
 mod history;
 #[path = "robustness/judge.rs"]
 mod judge;
+#[path = "robustness/lan.rs"]
+mod lan;
 #[path = "robustness/lapses.rs"]
 mod lapses;
 #[path = "robustness/network.rs"]
@@ -143,8 +145,11 @@ fn try_schedule(schedule: &Schedule, tally: &Mutex<Tally>) -> Verdict {
 
 #[test]
 fn a_single_node_keeps_its_promises() {
-    if machine::Machine::for_test().is_some() && clock::wrong_by(3_600).is_some() {
+    if firewall::is_in_own_network() {
+        firewall::set_up();
         try_seeds(chosen_seeds(0..10), SEEDS_PER_CORE, Schedule::of);
+    } else if machine::Machine::for_test().is_some() && clock::wrong_by(3_600).is_some() {
+        firewall::repeat_in_own_network("a_single_node_keeps_its_promises", None);
     }
 }
 

@@ -64,11 +64,16 @@ impl Machine {
     }
 
     /// From its next start on, the node runs on this machine. Its group has the number of its port, for firewalls.
+    #[allow(dead_code, reason = "tests/robustness chooses the address")]
     pub(crate) fn host(&self, server: &mut Server) {
+        self.host_at(server, Ipv4Addr::LOCALHOST);
+    }
+
+    pub(crate) fn host_at(&self, server: &mut Server, address: Ipv4Addr) {
         let group = format!("--setgid={}", server.address().port());
         let mut words = vec!["nsenter".to_owned(), self.entrance(), group, "env".to_owned()];
         words.extend(clock::set_by(&self.path("clock")).iter().map(|(name, value)| format!("{name}={value}")));
-        server.move_to(Ipv4Addr::LOCALHOST, &words.iter().map(String::as_str).collect::<Vec<_>>());
+        server.move_to(address, &words.iter().map(String::as_str).collect::<Vec<_>>());
         server.add_flag(&format!("--data-dir={}", self.path("disk/data").display()));
     }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
+use crate::client::encode;
 use crate::program::{nacre, succeed};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
@@ -142,4 +143,37 @@ fn a_stored_note_opens_whole() {
     assert_eq!(offered(&server), [1]);
     beat(&server, 3);
     assert_eq!(offered(&server), [1, 3]);
+}
+
+#[test]
+fn a_restored_instance_takes_the_values_of_a_new_process_but_keeps_an_operators() {
+    let library = [("User-Agent", "Nacos-Java-Client:v1.4.8")];
+    let old = "weight=2&metadata=version=1";
+    let describe = |server: &Server, port: u16, weight: u8, version: &str| {
+        let beat = serde_json::json!({"ip": IP, "port": port, "weight": weight, "metadata": {"version": version}});
+        server.change("PUT", &format!("/v1/ns/instance/beat?serviceName=s&beat={}", encode(&beat.to_string())));
+    };
+    let mut server = Server::start(&[]);
+    for port in 1..=5 {
+        server.ask_with("POST", &instance_target("s", IP, port, old), &library).expect_ok("a registration");
+    }
+    for (port, method) in [(2, "PATCH"), (3, "PUT"), (4, "POST")] {
+        server.change(method, &instance_target("s", IP, port, "weight=9&metadata=version=1"));
+        describe(&server, port, 2, "1");
+    }
+    // A script has registered these two, and only the first has a client that repeats the values.
+    server.register("s", IP, 6, old);
+    describe(&server, 6, 2, "1");
+    server.register("s", IP, 7, old);
+    for _ in 0..2 {
+        server.crash();
+        beat(&server, 5);
+        (1..=7).for_each(|port| describe(&server, port, 5, "2"));
+        (1..=7).for_each(|port| describe(&server, port, 7, "3"));
+        let hosts = server.fetch("/v1/ns/instance/list?serviceName=s").hosts();
+        let values =
+            |host: &serde_json::Value| format!("{} {} {}", host["port"], host["weight"], host["metadata"]["version"]);
+        let expected = ["1 5.0 2", "2 9.0 1", "3 9.0 1", "4 9.0 1", "5 2.0 1", "6 5.0 2", "7 2.0 1"];
+        assert_eq!(hosts.iter().map(|host| values(host).replace('"', "")).collect::<Vec<_>>(), expected);
+    }
 }

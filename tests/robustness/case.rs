@@ -126,10 +126,12 @@ impl<'h> Case<'h> {
 
     /// Returns the times in which a gRPC client had no process: from a death to the next sign of life.
     fn deaths(&self) -> impl Iterator<Item = Span> {
-        self.deeds.iter().filter(|deed| *deed.act == Act::Died && self.is_connected()).map(|death| {
-            let back = self.signs().find(|sign| sign.span.from > death.span.to);
-            Span::new(death.span.from, back.map_or(u64::MAX, |sign| sign.span.from - 1))
-        })
+        self.deeds.iter().filter(|deed| matches!(deed.act, Act::Died | Act::Vanished) && self.is_connected()).map(
+            |death| {
+                let back = self.signs().find(|sign| sign.span.from > death.span.to);
+                Span::new(death.span.from, back.map_or(u64::MAX, |sign| sign.span.from - 1))
+            },
+        )
     }
 
     pub(crate) fn existence(&self, node: usize, read: Span) -> Vec<bool> {

@@ -83,7 +83,7 @@ fn is_possible(earlier: &[Planned], node: usize, fault: Fault) -> bool {
         Fault::Cut(to) => !is_in(fault, Fault::Mend(to)),
         Fault::Mend(to) => is_in(Fault::Cut(to), fault),
         Fault::Clock(_) => true,
-        Fault::BlockedStart | Fault::LoseFile => false,
+        Fault::BlockedStart | Fault::LoseFile | Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => false,
     }
 }
 

@@ -1,6 +1,7 @@
-//! Cuts the links between members. The firewall knows a member's packets by the group of its process, so clients still
-//! reach all members. The test runs in a network namespace of its own, and leaves the machine's firewall alone.
+//! Cuts the links between members, and those to other machines. The firewall knows a member's packets by the group of its
+//! process, so clients still reach all members. The test runs in a network namespace of its own, and leaves the machine's firewall alone.
 
+use std::net::Ipv4Addr;
 use std::process::Command;
 
 use crate::abilities::skip;
@@ -31,14 +32,21 @@ pub(crate) fn repeat_in_own_network<'v>(test: &str, variables: impl IntoIterator
 pub(crate) fn set_up() {
     nft("table ip lan {
         set cuts { type gid . inet_service; }
+        set dark { type ipv4_addr; }
         chain leaving { type filter hook output priority 0; meta skgid . tcp dport @cuts meta mark set 1; }
-        chain arriving { type filter hook input priority 0; meta mark 1 drop; }
+        chain arriving { type filter hook input priority 0; meta mark 1 drop; ip saddr @dark drop; }
+        chain sent { type filter hook postrouting priority 0; ip daddr @dark drop; }
     }");
 }
 
 /// Cuts or mends the connections that one member makes to another. The group of a member has the number of its port.
 pub(crate) fn set_cut(from_port: u16, to_port: u16, is_cut: bool) {
     nft(&format!("{} element ip lan cuts {{ {from_port} . {to_port} }}", if is_cut { "add" } else { "delete" }));
+}
+
+/// Drops all packets from and to a machine, or lets them pass again.
+pub(crate) fn set_dark(machine: Ipv4Addr, is_dark: bool) {
+    nft(&format!("{} element ip lan dark {{ {machine} }}", if is_dark { "add" } else { "delete" }));
 }
 
 fn nft(script: &str) {

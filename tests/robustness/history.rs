@@ -75,6 +75,12 @@ pub(crate) enum Fault {
     LoseFolder,
     /// Somebody removes a file of the running node's log. The span includes the time that the node gets to notice it.
     LoseFile,
+    /// The node loses its network. The clients on other machines live on.
+    Unplug,
+    Plug,
+    /// The first of the other machines dies with its clients.
+    PowerOff,
+    PowerOn,
 }
 
 /// A sign that the node as a whole is not well.
@@ -193,6 +199,10 @@ pub(crate) enum Act {
     /// The client has lost its network. Its process lives.
     CutOff,
     Died,
+    /// The machine of the client has died, so its connection and its port are silent.
+    Vanished,
+    /// They are silent because the node has lost its network.
+    Unheard,
     /// A new process has opened the port.
     Launched,
     /// Another service registers the address of the instance.

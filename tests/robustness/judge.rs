@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::case::{Case, PROBE_MS, SETTLED_MS};
+use crate::case::{Case, Deed, PROBE_MS, SETTLED_MS};
 use crate::history::{
     Act, Answer, Complaint, Event, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
 };
@@ -23,6 +23,10 @@ const GRACE_MS: u64 = 1_200;
 const ANSWER_MS: u64 = 3_000;
 /// A restored instance is presumed dead this many ms after a takeover.
 const TAKEOVER_MS: u64 = 10_000;
+/// A node ends a connection that has been silent for this many ms. It looks once a second.
+const SILENCE_MS: u64 = 25_000;
+/// Callers lose a silent client after this many ms if its port is silent too.
+const DEAD_MACHINE_MS: u64 = 15_000;
 /// Every reader must have an answer in the last ms of the calm.
 const FINAL_MS: u64 = 5_000;
 pub(crate) const VIEWS_OF_CLIENTS: [View; 4] = [
@@ -293,9 +297,10 @@ impl Trial<'_> {
             let mut takeovers =
                 deeds().filter(|deed| *deed.act == Act::Takeover(Answer::Done) && run.contains(deed.span));
             let limit_ms = TAKEOVER_MS + GRACE_MS + case.history.slack_ms;
+            let from_ms = |deed: &Deed<'_>| deed.span.to.max(self.timeline.counts_from(read.to));
             // As in Nacos, an update counts as a heartbeat of a 1.x client. It only fails to end a presumption.
             (case.is_connected() || !deeds().any(|deed| matches!(deed.act, Act::Update(..))))
-                && takeovers.any(|deed| self.timeline.awake_ms(Span::new(deed.span.to, read.from)) > limit_ms)
+                && takeovers.any(|deed| self.timeline.awake_ms(Span::new(from_ms(deed), read.from)) > limit_ms)
         };
         case.subject.kind.is_ephemeral()
             && !case.network.is_cluster()
@@ -311,6 +316,11 @@ impl Trial<'_> {
         let is_reopened = || case.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(since));
         let mut limit_ms = match last.act {
             Act::Died if !is_reopened() && case.was_port_seen(self.node, last.span.from) => PROBE_MS,
+            Act::Vanished | Act::Unheard if case.is_connected() => {
+                let is_early = case.was_port_seen(self.node, last.span.from);
+                let offered_ms = if is_early { DEAD_MACHINE_MS } else { SILENCE_MS };
+                GRACE_MS + if shown.is_healthy { offered_ms } else { SILENCE_MS + 1_000 + timeout_ms }
+            }
             _ if shown.is_healthy && !case.network.is_cluster() => unhealthy_ms + GRACE_MS,
             _ => timeout_ms + GRACE_MS,
         };
@@ -322,7 +332,10 @@ impl Trial<'_> {
                 since.from = since.from.max(case.vouched_until_ms(read));
             }
         }
-        let silence = Span::new(since.from.max(self.timeline.run_at(read.to).from), read.from);
+        let silence = Span::new(since.from.max(self.timeline.counts_from(read.to)), read.from);
+        if matches!(last.act, Act::Vanished | Act::Unheard) {
+            limit_ms += self.timeline.isolated_ms(silence);
+        }
         require(
             self.timeline.awake_ms(silence) <= limit_ms + case.history.slack_ms,
             Rule::Goes,

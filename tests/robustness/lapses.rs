@@ -1,5 +1,5 @@
 //! Works out when a node may have given up on a client, which is called a *lapse*. A single node only may if the client
-//! was silent. A member also may if the signs of life could not reach it.
+//! was silent, and the node not isolated. A member also may if the signs of life could not reach it.
 
 use crate::case::{Case, Deed};
 use crate::history::{Act, MEMBER_LOST_MS, Span};
@@ -66,7 +66,11 @@ impl Case<'_> {
     /// Whether a timeout may have ended on `node` in the time `since` a sign of life.
     pub(crate) fn may_lapse(&self, node: usize, since: Span, timeout_ms: u64) -> bool {
         if !self.network.is_cluster() {
-            return self.network.nodes[node].may_time_out(since, timeout_ms);
+            let timeline = &self.network.nodes[node];
+            let mut outages = self.deeds.iter().filter(|deed| *deed.act == Act::Unheard);
+            let is_spared = outages.any(|outage| timeline.is_isolated(outage.span, since))
+                && !self.deeds.iter().any(|deed| *deed.act == Act::Vanished && deed.span.touches(since));
+            return !is_spared && timeline.may_time_out(since, timeout_ms);
         }
         // The client's own member judges its silence, and `node` judges what arrives there.
         let mut heard_until = since.from + timeout_ms;

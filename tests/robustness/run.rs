@@ -1,15 +1,16 @@
 //! Plays one schedule: starts the nodes and their clients, and causes the faults.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::history::{Answer, Complaint, End, Fault, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
+use crate::history::{Act, Answer, Complaint, End, Fault, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
+use crate::lan::State;
 use crate::machine::Machine;
-use crate::schedule::{Habit, Planned, RETURN_MS, Schedule};
+use crate::schedule::{Habit, Planned, REMOTE, Schedule};
 use crate::server::{Server, name_members, settled};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Http, PASSWORD, parse};
@@ -52,7 +53,7 @@ fn properties(schedule: &Schedule) -> String {
     let auth = if schedule.has_auth { &auth } else { "" };
     format!(
         "nacre.store.durability={durability}\nnacre.restore.max-downtime-ms={MAX_DOWNTIME_MS}\n\
-         nacre.grpc.return-ms={RETURN_MS}\nnacre.grpc.member-lost-ms={MEMBER_LOST_MS}\n\
+         nacre.grpc.member-lost-ms={MEMBER_LOST_MS}\n\
          nacre.grpc.override-ms=600000\n{compaction}\n{auth}\n"
     )
 }
@@ -63,13 +64,17 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
     if let Some(old) = schedule.old_member {
         nodes[old].server.set_program(old_program.expect("the last release"));
     }
-    let ports = nodes.iter_mut().map(|node| (node.server.address(), node.server.enable_grpc())).collect();
+    let locally = |server: &Server| SocketAddr::from((Ipv4Addr::LOCALHOST, server.address().port()));
+    let ports = nodes.iter_mut().map(|node| (locally(&node.server), node.server.enable_grpc())).collect();
     let stage = &Stage::new(schedule, ports);
     let anchor = set_up(stage, &mut nodes);
     let data = &nodes[0].machine.data();
     let slack_ms = thread::scope(|scope| {
         for (subject, role) in schedule.roles.iter().enumerate().filter(|(_, role)| role.habit != Habit::Batched) {
-            scope.spawn(move || writers::own(stage, subject));
+            scope.spawn(move || match stage.machine_of(subject) {
+                Some(machine) => writers::own_remotely(stage, subject, machine),
+                None => writers::own(stage, subject),
+            });
             if role.habit == Habit::Sharing && schedule.old_member.is_none() {
                 scope.spawn(move || writers::visit(stage, subject));
             }
@@ -129,7 +134,12 @@ fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
     ];
     for node in 0..nodes.len() {
         for seat in stage.schedule.namespaces().iter().map(|namespace| stage.at(node).within(namespace)) {
-            Http::of_operator(seat, PATIENCE).call("POST", "/ns/instance", &instance).expect("a first instance");
+            let mut http = Http::of_operator(seat, PATIENCE);
+            if seat.namespace == REMOTE {
+                create_unprotected(&mut http);
+            } else {
+                http.call("POST", "/ns/instance", &instance).expect("a first instance");
+            }
         }
     }
     if stage.schedule.has_auth {
@@ -137,6 +147,43 @@ fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
     }
     stage.history.lock().begin_ms = stage.now_ms();
     anchor
+}
+
+/// Creates the service with a protect threshold that is never reached. An anchor would keep an isolation from counting.
+fn create_unprotected(http: &mut Http) {
+    let service = ("serviceName", format!("G@@{SERVICE}"));
+    http.call("POST", "/ns/service", &[service.clone(), ("protectThreshold", "-1".into())]).expect("a service");
+    let cluster = [
+        ("clusterName", "DEFAULT"),
+        ("checkPort", "80"),
+        ("useInstancePort4Check", "true"),
+        ("healthChecker", r#"{"type":"TCP"}"#),
+    ];
+    let pairs: Vec<_> = cluster.into_iter().map(|(name, value)| (name, value.to_owned())).chain([service]).collect();
+    http.call("PUT", "/ns/cluster", &pairs).expect("a cluster");
+}
+
+/// Causes a fault of the other machines, and records what it means for their clients.
+fn silence(seat: Seat<'_>, fault: Fault) {
+    let stage = seat.stage;
+    let from = stage.now_ms();
+    let count = if matches!(fault, Fault::Unplug | Fault::Plug) { stage.machines.len() } else { 1 };
+    for (number, machine) in stage.machines.iter().enumerate().take(count) {
+        machine.change(|state| match fault {
+            Fault::PowerOff => state.is_off = true,
+            Fault::PowerOn => *state = State { is_off: false, boots: state.boots + 1, ..*state },
+            _ => *state = State { is_unreachable: fault == Fault::Unplug, cuts: state.cuts + 1, ..*state },
+        });
+        let act = match fault {
+            Fault::PowerOff => Act::Vanished,
+            Fault::Unplug if !machine.state.read().is_off => Act::Unheard,
+            _ => continue,
+        };
+        let roles = stage.schedule.roles.iter().enumerate();
+        roles
+            .filter(|(_, role)| role.habit == Habit::Remote(number))
+            .for_each(|(at, _)| seat.record(at, from, act.clone()));
+    }
 }
 
 fn follow(stage: &Stage<'_>, nodes: &mut [Node]) {
@@ -156,7 +203,7 @@ impl Node {
     fn new(schedule: &Schedule) -> Self {
         let machine = Machine::new().expect("a machine");
         let mut server = Server::prepared(&[], &properties(schedule));
-        machine.host(&mut server);
+        machine.host_at(&mut server, if schedule.nodes == 1 { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST });
         Self { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) }
     }
 
@@ -212,6 +259,7 @@ impl Node {
             Fault::Cut(to) | Fault::Mend(to) => {
                 firewall::set_cut(seat.http.port(), stage.at(to).http.port(), fault == Fault::Cut(to))
             }
+            Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => silence(seat, fault),
             Fault::Clock(step_s) => {
                 self.clock_offset_s += step_s;
                 self.machine.set_clock(self.clock_offset_s);

@@ -7,16 +7,23 @@ use fastrand::Rng;
 
 use crate::episodes::{self, MEMBERS};
 use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Record, Transport};
+use crate::lan::MACHINES;
 
 const FAULTS_MS: u64 = 60_000;
-/// The node's `nacre.grpc.return-ms`.
-pub(crate) const RETURN_MS: u64 = 14_000;
+/// The time to return that a Java client has by default.
+const RETURN_MS: u64 = 15_000;
 /// The calm after the faults is longer than every timeout.
 const CALM_MS: u64 = 32_000;
 /// A downtime of this many ms counts as long, however the node has ended.
 const LONG_MS: u64 = MAX_DOWNTIME_MS * 13 / 10;
 /// The clients of a single node use these namespaces, and the same service in each.
-const NAMESPACES: [&str; 2] = ["", "prod"];
+const NAMESPACES: [&str; 3] = ["", "prod", REMOTE];
+/// Only the clients on other machines use this namespace.
+pub(crate) const REMOTE: &str = "remote";
+/// After this many ms without a fault, the node has heard each remote client twice.
+pub(crate) const HEARD_MS: u64 = 5_000;
+/// An outage of this many ms is longer than a timeout, and shorter than the longest isolation.
+pub(crate) const OUTAGE_MS: u64 = 18_000;
 /// A member may also stay unfit for a while.
 const CLUSTER_CALM_MS: u64 = 60_000;
 
@@ -43,6 +50,8 @@ pub(crate) enum Habit {
     Batching,
     /// The client of the previous subject acts for it.
     Batched,
+    /// It is steady, and runs on the other machine with this number.
+    Remote(usize),
 }
 
 /// The client that owns one instance or configuration.
@@ -93,11 +102,19 @@ impl Schedule {
             namespace = match (role.habit, role.kind) {
                 (Habit::Batched, _) => namespace,
                 (_, Kind::Record(Record::Namespace)) => "",
-                _ => pick(&mut rng, &NAMESPACES),
+                _ => pick(&mut rng, &NAMESPACES[..2]),
             };
             *role = Role { namespace, seed: rng.u64(..), ..*role };
         }
         schedule.faults = with_mistakes(&schedule, &mut rng);
+        add_silences(&mut schedule, &mut rng);
+        for machine in 0..MACHINES {
+            let connected = |is_probed| (Kind::Connected { timeout_ms: RETURN_MS, is_probed }, Transport::Grpc);
+            let beating = (Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 20_000 }, Transport::Http);
+            for (kind, transport) in [connected(true), connected(false), beating] {
+                schedule.roles.push(Role { namespace: REMOTE, ..role(kind, transport, Habit::Remote(machine)) });
+            }
+        }
         schedule
     }
 
@@ -200,6 +217,35 @@ fn with_mistakes(schedule: &Schedule, rng: &mut Rng) -> Vec<Planned> {
         }
     }
     faults
+}
+
+/// Adds the death of a machine, and an outage of the node's network. In every other seed, no fault overlaps the outage.
+fn add_silences(schedule: &mut Schedule, rng: &mut Rng) {
+    let faults = &mut schedule.faults;
+    // A fault of the network waits for the requests under way, so the node must not be paused.
+    let mut insert = |from: usize, group: &[(u64, Fault)]| {
+        let is_up = |at: &usize| {
+            let is_of_process =
+                |one: &&Planned| matches!(one.fault, Fault::Start | Fault::Resume | Fault::Pause | Fault::End(_));
+            faults[..*at]
+                .iter()
+                .rfind(is_of_process)
+                .is_none_or(|one| matches!(one.fault, Fault::Start | Fault::Resume))
+        };
+        let at = pick(rng, &(from..=faults.len()).filter(is_up).collect::<Vec<_>>());
+        faults.splice(at..at, group.iter().map(|&(wait_ms, fault)| Planned { wait_ms, node: 0, fault }));
+        at + group.len()
+    };
+    let died = insert(0, &[(HEARD_MS, Fault::PowerOff)]);
+    if !schedule.seed.is_multiple_of(3) {
+        insert(died, &[(0, Fault::PowerOn)]);
+    }
+    if schedule.seed.is_multiple_of(2) {
+        insert(0, &[(HEARD_MS + 100, Fault::Unplug), (OUTAGE_MS, Fault::Plug)]);
+    } else {
+        let unplugged = insert(0, &[(0, Fault::Unplug)]);
+        insert(unplugged, &[(0, Fault::Plug)]);
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]

@@ -1,6 +1,6 @@
 //! Holds what all threads of a run share: the addresses, the time, and the history that they write.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Record, Span, Subject};
-use crate::schedule::Schedule;
+use crate::lan::{MACHINES, RemoteMachine};
+use crate::schedule::{Habit, Schedule};
 use crate::server::Port;
 
 /// All instances belong to this service in the group `G`.
@@ -25,9 +26,11 @@ pub(crate) struct Stage<'s> {
     pub(crate) disk: Mutex<()>,
     /// The port of each subject, by which readers recognize an instance.
     ports: Vec<Port>,
-    /// The port of an instance in each namespace that is always healthy. Without one, the protect threshold would show
+    /// The port of an instance in each local namespace that is always healthy. Without one, the protect threshold would show
     /// all others as healthy.
     pub(crate) anchor: Port,
+    /// The other machines of a single node. A cluster has none.
+    pub(crate) machines: Vec<RemoteMachine>,
     began: Instant,
     /// When the calm ends, or `u64::MAX` during the faults.
     end_ms: AtomicU64,
@@ -59,6 +62,7 @@ impl<'s> Stage<'s> {
             disk: Mutex::new(()),
             ports,
             anchor: Port::reserve(),
+            machines: (0..MACHINES).filter(|_| schedule.nodes == 1).map(|_| RemoteMachine::new()).collect(),
             began: Instant::now(),
             end_ms: u64::MAX.into(),
         }
@@ -93,7 +97,18 @@ impl<'s> Stage<'s> {
     /// Returns the address of an instance. The node only probes the address from which its client connects.
     pub(crate) fn address(&self, subject: usize) -> SocketAddr {
         let is_elsewhere = matches!(self.schedule.roles[subject].kind, Kind::Connected { is_probed: false, .. });
-        SocketAddr::from(([127, 0, 0, 1 + u8::from(is_elsewhere)], self.ports[subject].number))
+        let local = Ipv4Addr::new(127, 0, 0, 1 + u8::from(is_elsewhere));
+        let ip = self.machine_of(subject).map_or(local, |machine| machine.address(!is_elsewhere));
+        SocketAddr::from((ip, self.ports[subject].number))
+    }
+
+    /// Returns the machine of a subject's client, unless that is the node's.
+    pub(crate) fn machine_of(&self, subject: usize) -> Option<&RemoteMachine> {
+        if let Habit::Remote(machine) = self.schedule.roles[subject].habit {
+            Some(&self.machines[machine])
+        } else {
+            None
+        }
     }
 
     /// Returns the place from which the client of a subject uses a node.

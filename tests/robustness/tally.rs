@@ -15,6 +15,8 @@ pub(crate) struct Tally {
     pub(crate) refusals_on_full_disk: usize,
     /// The numbers of rehearsals with a whole state, and with reported damage. Only a single node has any.
     pub(crate) rehearsals: Option<(usize, usize)>,
+    /// How often a single node has found itself isolated.
+    pub(crate) isolations: Option<usize>,
 }
 
 impl Tally {
@@ -27,6 +29,7 @@ impl Tally {
         }
         self.compactions += log.matches("the store has been compacted").count();
         if history.nodes.len() == 1 {
+            *self.isolations.get_or_insert_default() += log.matches("seems to have lost its network").count();
             let (whole, damaged) = self.rehearsals.get_or_insert_default();
             *whole += history.rehearsals.iter().filter(|one| matches!(one.outcome, Outcome::Whole(_))).count();
             *damaged += history.rehearsals.iter().filter(|one| matches!(one.outcome, Outcome::Damaged(_))).count();
@@ -37,7 +40,8 @@ impl Tally {
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let seeds = self.passed + self.failed.len() + self.starved.len();
         let (whole, damaged) = self.rehearsals.unwrap_or((1, 1));
-        let lacks_any = [self.compactions, self.refusals_on_full_disk, whole, damaged].contains(&0);
+        let isolations = self.isolations.unwrap_or(1);
+        let lacks_any = [self.compactions, self.refusals_on_full_disk, whole, damaged, isolations].contains(&0);
         if !self.failed.is_empty() {
             Some("some seeds have failed")
         } else if seeds > 1 && self.starved.len() * 2 > seeds {

@@ -3,6 +3,8 @@
 //! A fault takes effect at some moment of its span. Each answer takes the moment that favours the node.
 
 use crate::history::{Durability, End, Fault, History, MAX_DOWNTIME_MS, Span};
+use crate::schedule::{HEARD_MS, OUTAGE_MS};
+use crate::writers::REMOTE_PERIOD_MS;
 
 /// A node that has crashed may have run for this many ms after its last sign of life on the disk.
 pub(crate) const UNNOTED_MS: u64 = MAX_DOWNTIME_MS / 5;
@@ -15,6 +17,8 @@ const RECOVERY_MS: u64 = 3_000;
 const TICK_MS: u64 = 100;
 /// A node can't tell this many ms of a pause from a busy machine, so they count towards a timeout.
 const UNNOTICED_MS: u64 = 500;
+/// A node is isolated after this many ms without a request from another machine, at the earliest.
+const QUIET_MS: u64 = 10_000;
 /// libfaketime shows a step of the clock within this many ms.
 const CLOCK_LAG_MS: u64 = 2_000;
 
@@ -166,6 +170,38 @@ impl<'h> Timeline<'h> {
     /// Returns the time from which the node has been awake for `awake_ms` until `to`, or the launch of its process.
     pub(crate) fn back_from(&self, to: u64, awake_ms: u64) -> u64 {
         rewind(&self.awake, to, awake_ms).max(self.run_at(to).from)
+    }
+
+    /// Whether the node must have noticed the `outage` of its network, and this time lies within its isolation.
+    pub(crate) fn is_isolated(&self, outage: Span, silence: Span) -> bool {
+        let undisturbed = Span::new(outage.from.saturating_sub(HEARD_MS), outage.from + OUTAGE_MS);
+        let disturbs = |(span, fault): &(Span, Fault)| match fault {
+            Fault::Unplug | Fault::Plug | Fault::PowerOn => span.touches(undisturbed) && !span.touches(outage),
+            _ => false,
+        };
+        let isolation = Span::new(undisturbed.from, (outage.from + QUIET_MS + MAX_DOWNTIME_MS) - self.slack_ms);
+        isolation.contains(silence)
+            && self.serves(Span::new(undisturbed.from, silence.to))
+            && !self.is_full(Span::new(undisturbed.from, outage.to))
+            && !self.faults.iter().any(disturbs)
+    }
+
+    /// Returns from when the node has to count a silence that it judges at `at_ms`. That is its start, or the first
+    /// request after an outage of its network.
+    pub(crate) fn counts_from(&self, at_ms: u64) -> u64 {
+        let plug = self.faults.iter().rfind(|(span, fault)| *fault == Fault::Plug && span.from <= at_ms);
+        let heard_ms = plug.map_or(0, |(span, _)| self.on_from(span.to, 2 * REMOTE_PERIOD_MS + self.slack_ms));
+        self.run_at(at_ms).from.max(heard_ms.min(at_ms))
+    }
+
+    /// Returns for how many ms an outage of the node's network may have kept it from ending a silence in this time.
+    pub(crate) fn isolated_ms(&self, silence: Span) -> u64 {
+        let has =
+            |wanted, until_ms| self.faults.iter().rfind(|(span, fault)| *fault == wanted && span.from <= until_ms);
+        let is_over = |unplug: &Span| has(Fault::Plug, silence.from).is_some_and(|(plug, _)| plug.from > unplug.from);
+        let outage = has(Fault::Unplug, silence.to).filter(|(unplug, _)| !is_over(unplug));
+        // The node waits for the rest of the quiet, and a second for its probes.
+        outage.map_or(0, |_| QUIET_MS / 2 + 1_000 + MAX_DOWNTIME_MS)
     }
 
     /// Whether one process may have run for `timeout_ms` within this time.

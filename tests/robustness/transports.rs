@@ -121,7 +121,7 @@ impl Grpc {
     pub(crate) fn connect(seat: Seat<'_>, patience: Duration) -> Reply<Self> {
         let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
         let connecting = async {
-            let socket = TcpStream::connect(("127.0.0.1", seat.grpc_port)).await.ok()?;
+            let socket = TcpStream::connect((seat.http.ip(), seat.grpc_port)).await.ok()?;
             socket.set_nodelay(true).ok()?;
             let mut client = grpc_client::Client::try_over(socket, seat.grpc_port).await?;
             client.patience = patience;

@@ -2,10 +2,12 @@
 
 use serde_json::json;
 
-use crate::history::Act::{Beat, Died, Launched, Put, Read, Remove, Takeover, Update};
+use crate::history::Act::{Beat, Died, Launched, Put, Read, Remove, Takeover, Unheard, Update, Vanished};
 use crate::history::Answer::{Done, Lost, NotFound, Refused};
 use crate::history::Durability::{Interval, Synced, Written};
-use crate::history::Fault::{BlockedStart, Clock, FailedStart, FillDisk, FreeDisk, LoseFile, Pause, Resume, Start};
+use crate::history::Fault::{
+    BlockedStart, Clock, FailedStart, FillDisk, FreeDisk, LoseFile, Pause, Plug, Resume, Start, Unplug,
+};
 use crate::history::Kind::{Configuration, Persistent};
 use crate::history::{
     Act, Complaint, Durability, End, Event, Fault, History, Kind, Node, Setting, Shown, Span, Subject, Transport, View,
@@ -157,6 +159,33 @@ fn each_rule_is_broken_unless_an_exception_applies() {
 }
 
 #[test]
+fn a_dead_machine_goes_and_a_lost_network_takes_nothing() {
+    let dies = |s, read| [(9, Beat(Done)), (10, Vanished), (s, read)];
+    let waits = |s, read| [(9, Beat(Done)), (10, Unheard), (s, read)];
+    #[rustfmt::skip]
+    let table: &[Row<'_>] = &[
+        (None, PROBED, &[], &dies(26, THERE)),
+        (Some(Goes), PROBED, &[], &dies(27, THERE)),
+        (None, UNPROBED, &[], &dies(36, THERE)),
+        (Some(Goes), UNPROBED, &[], &dies(37, THERE)),
+        (None, PROBED, &[], &dies(52, UNHEALTHY)),
+        (Some(Goes), PROBED, &[], &dies(53, UNHEALTHY)),
+        (None, PROBED, &[(11, Unplug)], &dies(42, THERE)),
+        (Some(Goes), PROBED, &[(11, Unplug)], &dies(43, THERE)),
+        (None, PROBED, &[(11, Unplug), (29, Plug)], &dies(47, THERE)),
+        (Some(Goes), PROBED, &[(11, Unplug), (29, Plug)], &dies(48, THERE)),
+        (Some(Heals), PROBED, &[(29, Plug)], &waits(28, MISSING)),
+        (Some(Heals), BEATING, &[(29, Plug)], &waits(28, UNHEALTHY)),
+        (None, PROBED, &[(24, Plug)], &waits(28, MISSING)),
+        (None, PROBED, &[], &waits(31, MISSING)),
+        (None, PROBED, &[(11, KILL), (12, Start)], &waits(28, MISSING)),
+    ];
+    for (rule, kind, faults, acts) in table {
+        assert_breaks(&history(*kind, faults, acts), *rule);
+    }
+}
+
+#[test]
 fn each_durability_mode_may_only_lose_its_window() {
     let table: &[(Durability, Timed<'_, Fault>, bool)] = &[
         (Synced, &[(5, CUT)], false),
@@ -215,6 +244,7 @@ fn a_batch_fails_if_it_has_proved_too_little() {
         Tally { compactions: 0, ..full() },
         Tally { refusals_on_full_disk: 0, ..full() },
         Tally { rehearsals: Some((0, 9)), ..full() },
+        Tally { isolations: Some(0), ..full() },
         Tally { starved: (0..11).collect(), ..full() },
     ] {
         assert!(weak.fault().is_some(), "{weak:?}");

@@ -8,11 +8,15 @@ use serde_json::{Value, json};
 
 use crate::grpc_client::{batch_request, instance_request};
 use crate::history::{Act, Answer, Complaint, Kind, Setting, Transport};
+use crate::lan::{RemoteMachine, State};
 use crate::records;
 use crate::schedule::{Habit, Role, pick};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, SHORT_PATIENCE, answer_of};
 use crate::wait::wait_for_ok;
+
+/// A client on another machine acts at this interval in ms.
+pub(crate) const REMOTE_PERIOD_MS: u64 = 800;
 
 /// What a client is doing until its next decision.
 #[derive(Clone, Copy, PartialEq)]
@@ -64,6 +68,34 @@ pub(crate) fn own(stage: &Stage<'_>, subject: usize) {
         }
         owner.work();
         if !stage.wait(period_ms) {
+            return;
+        }
+    }
+}
+
+/// Plays a client on another machine until the run is over. After a cut, it connects anew at once.
+pub(crate) fn own_remotely(stage: &Stage<'_>, subject: usize, machine: &RemoteMachine) {
+    machine.enter();
+    let mut owner = Owner::new(stage, subject);
+    owner.seat.http.set_ip(machine.gateway().into());
+    let mut known = None;
+    loop {
+        let state = machine.state.read();
+        if !state.is_dark() {
+            if known.is_none_or(|known: State| known.boots != state.boots) {
+                owner.phase = Phase::Dead;
+                owner.port = None;
+                owner.grpc = None;
+                owner.decide(&mut Rng::with_seed(0));
+            } else if known != Some(*state) {
+                owner.phase = if owner.grpc.take().is_some() { Phase::Putting } else { owner.phase };
+                owner.http = Http::of_library(owner.seat, PATIENCE);
+            }
+            known = Some(*state);
+            owner.work();
+        }
+        drop(state);
+        if !stage.wait(REMOTE_PERIOD_MS) {
             return;
         }
     }
@@ -317,8 +349,10 @@ impl<'s> Owner<'s> {
 /// Drains and updates instances, and gives their addresses to other services, until the calm begins.
 pub(crate) fn operate(stage: &Stage<'_>) {
     let mut rng = Rng::with_seed(!stage.schedule.seed);
-    let instances: Vec<_> =
+    let mut instances: Vec<_> =
         stage.schedule.namespaces().iter().flat_map(|one| stage.at(0).within(one).instances()).collect();
+    // An update counts as a heartbeat of a 1.x client, so it would give the remote service a living instance.
+    instances.retain(|at| stage.machine_of(*at).is_none() || stage.schedule.roles[*at].transport == Transport::Grpc);
     for weight in 2.. {
         if !stage.wait(rng.u64(..stage.schedule.pace_ms / 2)) || stage.is_calm() {
             return;

@@ -1,5 +1,6 @@
 //! A client that may be unable to answer a question for a sign of life has as much time as in Nacos (`spec/grpc.md` 4.1).
 
+use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
@@ -7,6 +8,7 @@ use serde_json::json;
 use super::client::Client;
 use super::cluster::Cluster;
 use super::query;
+use crate::requests::Requests;
 
 const HYPERF: &str = "Nacos-Hyperf-Client:v3.1";
 
@@ -68,7 +70,7 @@ async fn stand_still(cluster: &Cluster, language: &str) {
     assert_eq!(busy.next().await.0, "ClientDetectionRequest");
     let watch = async |node| {
         let mut reader = Client::connect_lively(cluster.port(node)).await;
-        while began.elapsed() < Duration::from_secs(25) {
+        while began.elapsed() < Duration::from_millis(24_500) {
             let answer = reader.succeed("ServiceQueryRequest", query(language)).await;
             assert_eq!(answer["serviceInfo"]["hosts"][0]["healthy"], true, "after {:?}: {answer}", began.elapsed());
             tokio::time::sleep(Duration::from_millis(250)).await;
@@ -81,6 +83,30 @@ async fn stand_still(cluster: &Cluster, language: &str) {
     tokio::join!(watch(0), watch(1), watch(2), end);
 }
 
+/// Lets a client fall silent whose port has been open. All members must follow it, and no threshold may offer it.
+async fn lose_the_port(cluster: &Cluster) {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut client = Client::connect_as(cluster.port(0), "Nacos-Python-Client:v3.2.0").await;
+    client.answers = false;
+    let began = Instant::now();
+    client.register_with("vanished", json!({"ip": "127.0.0.1", "port": port.local_addr().unwrap().port()})).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    drop(port);
+    let wait_for = async |count: usize| {
+        for server in &cluster.trio.servers {
+            while server.fetch("/v1/ns/instance/list?serviceName=G@@vanished").hosts().len() != count {
+                assert!(began.elapsed() < Duration::from_secs(24), "not all members list {count}");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    };
+    wait_for(1).await;
+    wait_for(0).await;
+    assert!(began.elapsed() > Duration::from_millis(14_900), "it was lost after {:?}", began.elapsed());
+    client.succeed("HealthCheckRequest", json!({})).await;
+    wait_for(1).await;
+}
+
 /// The cases run at the same time, because each of them mostly waits.
 #[tokio::test]
 async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
@@ -89,6 +115,7 @@ async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
         outlast_a_second_client(&cluster, 0, "same-member"),
         outlast_a_second_client(&cluster, 1, "other-member"),
         fall_silent(&cluster),
+        lose_the_port(&cluster),
         stand_still(&cluster, "Python"),
         stand_still(&cluster, "Java"),
     );
