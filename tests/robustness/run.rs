@@ -203,6 +203,8 @@ impl Node {
     fn new(schedule: &Schedule) -> Self {
         let machine = Machine::new().expect("a machine");
         let mut server = Server::prepared(&[], &properties(schedule));
+        // These are the networks of the other machines. No packet can leave the namespace of this test.
+        server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8,10.77.0.0/16,10.78.0.0/16");
         machine.host_at(&mut server, if schedule.nodes == 1 { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST });
         Self { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) }
     }
