@@ -111,7 +111,7 @@ impl Hearing {
     }
 
     /// Returns when the latest cut ends or has ended, or 0 if there was none.
-    pub(super) fn cut_until_ms(&self) -> u64 {
+    pub(crate) fn cut_until_ms(&self) -> u64 {
         self.cut.read().until_ms
     }
 

@@ -67,7 +67,7 @@ impl Timeouts {
         let is_early = is_port_lost && rhythm == Rhythm::Quick;
         let healthy_ms = if is_early { DEFAULT_BEAT_TIMEOUT_MS } else { MAX_SILENCE_MS };
         let quiet_ms = QUIET_MS.min(healthy_ms - rhythm.silent_ms() - ASKING_MS);
-        Self { cut_off_ms: u64::MAX, quiet_ms, ..Self::of_health(healthy_ms) }
+        Self { quiet_ms, ..Self::of_health(healthy_ms) }
     }
 }
 

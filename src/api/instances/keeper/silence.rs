@@ -85,9 +85,9 @@ impl Silence {
 
     fn is_fatal(&self, registry: &Registry, service: &Service, slot: &Slot, from_ms: u64, now_ms: u64) -> bool {
         let mut timeouts = Timeouts::of_silence(self.rhythm, matches!(self.port, Port::Silent | Port::Refused));
-        let excused_ms = registry.hearing().excused_ms();
+        let excused_ms = registry.hearing().excused_ms().max(registry.hearing().cut_until_ms());
         if excused_ms > self.heard_ms {
-            // The client could not reach this node, so it has the same time as after a restart.
+            // The client may have been unable to reach this node, so it has the same time as after a restart.
             timeouts.healthy_ms = timeouts.healthy_ms.max(slot.with(|known| known.beat_timeout_ms()));
         }
         let silent_from_ms = self.heard_ms.max(from_ms).max(excused_ms);

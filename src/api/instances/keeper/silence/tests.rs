@@ -112,7 +112,9 @@ fn some_silences_prove_nothing() {
     let causes: [(&str, fn(&mut Keeper)); 4] = [
         ("the client ends its connection", |keeper| keeper.close(1, HEARD_MS + 12_000)),
         ("the user has set the time to return", |keeper| keeper.silences.is_patient = true),
-        ("the member is cut off", |keeper| keeper.registry.hearing().note_cut(Cut { since_ms: 0, until_ms: u64::MAX })),
+        ("the member was cut off", |keeper| {
+            keeper.registry.hearing().note_cut(Cut { since_ms: 0, until_ms: HEARD_MS + 20_000 })
+        }),
         ("the node could not hear", |keeper| keeper.registry.hearing().excuse(HEARD_MS + 12_000)),
     ];
     for (name, cause) in causes {
