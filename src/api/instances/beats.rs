@@ -5,8 +5,8 @@
 //!
 //! An application that was deployed while the node was down may never register, because its heartbeats find the instance
 //! of the old process. So a restored instance takes the weight and the metadata of its first heartbeat. That must not undo
-//! an operator's change, so the old values have to be the client's own: its library has registered them, or one of its
-//! heartbeats has repeated them.
+//! an operator's change, so the old values have to be the client's own: the latest heartbeat that had any was equal to
+//! them, or a library has registered them since.
 
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use crate::api::owner::recovery;
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::command::Command;
+use crate::model::fact::Version;
 use crate::model::lifetime::Lifetime;
 use crate::model::{Instance, InstanceKey, Metadata, ServiceKey};
 use crate::registry::{Arrival, Registry, Service, Slot, digest};
@@ -37,17 +38,21 @@ pub(crate) struct Values<'b> {
 }
 
 impl Values<'_> {
-    /// Returns the values that the instance has to be stored with as its client's own, unless it stays as it is.
-    /// `is_heard` says whether the client has given a sign of life before, since the start.
-    fn to_store(self, known: &Instance, is_heard: bool) -> Option<Instance> {
+    /// Returns what has to be stored after a heartbeat with these values, if anything. Its version says whether its values
+    /// are the client's own. `is_first` says whether this is the client's first sign of life since the start.
+    fn to_store(self, known: &Instance, is_first: bool) -> Option<Instance> {
+        let Version { stamp, .. } = known.version;
         let is_own = known.version.is_of_client();
-        if (is_own && is_heard) || self.metadata.is_empty() || known.lifetime != Lifetime::Beats {
-            return None;
-        }
         let weight = if is_own && self.weight == 0.0 { known.weight } else { self.weight };
-        let differs = weight != known.weight || known.metadata.as_ref() != Some(self.metadata);
-        let is_news = if is_own { differs } else { !differs };
-        is_news.then(|| Instance { weight, metadata: Some(self.metadata.clone()), ..known.clone() })
+        let is_equal = weight == known.weight && known.metadata.as_ref() == Some(self.metadata);
+        if is_own == is_equal || self.metadata.is_empty() || known.lifetime != Lifetime::Beats {
+            None
+        } else if is_own && is_first {
+            Some(Instance { weight, metadata: Some(self.metadata.clone()), ..known.clone() })
+        } else {
+            let version = if is_equal { Version::of_client(stamp) } else { Version::new(stamp) };
+            Some(Instance { version, ..known.clone() })
+        }
     }
 }
 
@@ -95,8 +100,8 @@ pub(crate) fn beat(
     let service = app.registry.service(namespace, name)?;
     let slot = target(&app.registry, &service, place, search)?;
     let to_store = values.filter(|_| slot.is_ephemeral()).and_then(|values| {
-        let is_heard = app.registry.is_heard(&service, &slot);
-        slot.with(|known| values.to_store(known, is_heard))
+        let is_first = !app.registry.is_heard(&service, &slot);
+        slot.with(|known| values.to_store(known, is_first))
     });
     let heals = record_beat(&slot, app.clock.now_ms())?;
     note_origin(&slot, admitted);
@@ -106,13 +111,14 @@ pub(crate) fn beat(
     recovery::note_instance(app, || slot.key(service.key()));
     let mut heard = Heard { interval_ms: slot.with(Instance::beat_interval_ms), commands: Vec::new() };
     if let Some(instance) = to_store {
-        let version = instance.version;
+        let seen = instance.version.stamp;
+        let is_change = slot.with(|known| *known != instance);
         heard.interval_ms = instance.beat_interval_ms();
-        let command = Command::PutBack(slot.key(service.key()), instance, Some(version.stamp));
-        if version.is_of_client() {
+        let command = Command::PutBack(slot.key(service.key()), instance, Some(seen));
+        if is_change {
             heard.commands.push(command);
         } else {
-            // Clients see no difference, so nobody waits. A full queue only leaves the values unconfirmed.
+            // Clients see no difference, so nobody waits. If the queue is full, a later heartbeat tries again.
             let _ = app.commit.post(command);
         }
     }
@@ -165,34 +171,37 @@ pub(crate) fn hear(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::fact::{Stamp, Version};
+    use crate::model::fact::Stamp;
     use crate::model::fixtures::with_metadata;
 
     #[test]
     fn only_the_first_heartbeat_changes_only_the_clients_own_values() {
         let [own, unknown] = [Version::of_client(Stamp::default()), Version::default()];
-        // The instance has the weight 2 and version 1. The last column is what gets stored.
+        // The instance has the weight 2 and version 1. The last column is what gets stored, and whether as the client's own.
         let cases = [
-            (own, false, (5.0, "2"), Some((5.0, "2"))),
-            (own, false, (5.0, "1"), Some((5.0, "1"))),
-            (own, false, (0.0, "2"), Some((2.0, "2"))),
-            (own.flipped().flipped(), false, (2.0, "2"), Some((2.0, "2"))),
-            (own, false, (2.0, "1"), None),
-            (own, false, (5.0, ""), None),
-            (own, true, (5.0, "2"), None),
-            (unknown, false, (5.0, "2"), None),
-            (unknown, true, (0.0, "1"), None),
-            (unknown, true, (2.0, "1"), Some((2.0, "1"))),
+            (own, true, (5.0, "2"), Some(((5.0, "2"), true))),
+            (own, true, (5.0, "1"), Some(((5.0, "1"), true))),
+            (own, true, (0.0, "2"), Some(((2.0, "2"), true))),
+            (own.flipped().flipped(), true, (2.0, "2"), Some(((2.0, "2"), true))),
+            (own, true, (2.0, "1"), None),
+            (own, true, (5.0, ""), None),
+            (own, false, (0.0, "1"), None),
+            (own, false, (5.0, "1"), Some(((2.0, "1"), false))),
+            (unknown, true, (5.0, "2"), None),
+            (unknown, false, (0.0, "1"), None),
+            (unknown, false, (2.0, "1"), Some(((2.0, "1"), true))),
         ];
         let instance = |(weight, version): (f64, &str)| Instance {
             weight,
             ..with_metadata(&[("version", version)][..usize::from(!version.is_empty())])
         };
-        for (version, is_heard, sent, expected) in cases {
+        for (version, is_first, sent, expected) in cases {
             let Instance { weight, metadata, .. } = instance(sent);
             let values = Values { weight, metadata: &metadata.unwrap() };
-            let stored = values.to_store(&Instance { version, ..instance((2.0, "1")) }, is_heard);
-            assert_eq!(stored, expected.map(instance), "{version:?} {is_heard} {sent:?}");
+            let stored = values.to_store(&Instance { version, ..instance((2.0, "1")) }, is_first);
+            let stored = stored.map(|one| (one.clone(), one.version.is_of_client()));
+            let expected = expected.map(|(values, is_own)| (instance(values), is_own));
+            assert_eq!(stored, expected, "{version:?} {is_first} {sent:?}");
         }
     }
 }

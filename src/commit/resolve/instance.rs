@@ -109,8 +109,9 @@ fn register_numbered(
     Resolved::steps(steps)
 }
 
-/// Gives a listed instance the weight and the metadata of a heartbeat, unless it has changed since `seen`. The new version
-/// loses against every later request, so it undoes nothing that an operator has done through another member.
+/// Gives a listed instance the weight, the metadata and the mark that follow from a heartbeat, unless it has changed
+/// since `seen`. The new version loses against every later request, so it undoes nothing that an operator has done
+/// through another member.
 pub(super) fn describe(
     registry: &Registry,
     key: &InstanceKey,
@@ -120,7 +121,7 @@ pub(super) fn describe(
     let found = registry.look_up(key);
     let known = found.slot.as_ref().map(|slot| slot.instance()).filter(|known| Some(known.version.stamp) == seen);
     let Some(known) = known else { return Ok(Resolved::nothing()) };
-    let version = Version::of_client(known.version.stamp.successor());
+    let version = Version { stamp: known.version.stamp.successor(), ..sent.version };
     let instance = Instance { weight: sent.weight, metadata: sent.metadata.clone(), version, ..(*known).clone() };
     let row = Row::Instance(key.clone(), Some(Arc::new(instance)));
     Resolved::steps(vec![Step::Row { row, found, source: Source::Peer { heard_ms: 0 } }])
