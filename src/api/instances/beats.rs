@@ -37,7 +37,18 @@ pub(crate) struct Values<'b> {
     pub(crate) metadata: &'b Metadata,
 }
 
+fn put_back(service: &Service, slot: &Slot, instance: Instance) -> Command {
+    let seen = instance.version.stamp;
+    Command::PutBack(slot.key(service.key()), instance, Some(seen))
+}
+
 impl Values<'_> {
+    /// Works like [`to_store`](Self::to_store). Call this before the heartbeat is recorded.
+    fn of(self, registry: &Registry, service: &Service, slot: &Slot) -> Option<Instance> {
+        let is_first = !registry.is_heard(service, slot);
+        slot.with(|known| self.to_store(known, is_first)).filter(|_| slot.is_ephemeral())
+    }
+
     /// Returns what has to be stored after a heartbeat with these values, if anything. Its version says whether its values
     /// are the client's own. `is_first` says whether this is the client's first sign of life since the start.
     fn to_store(self, known: &Instance, is_first: bool) -> Option<Instance> {
@@ -99,10 +110,7 @@ pub(crate) fn beat(
 ) -> Option<Heard> {
     let service = app.registry.service(namespace, name)?;
     let slot = target(&app.registry, &service, place, search)?;
-    let to_store = values.filter(|_| slot.is_ephemeral()).and_then(|values| {
-        let is_first = !app.registry.is_heard(&service, &slot);
-        slot.with(|known| values.to_store(known, is_first))
-    });
+    let to_store = values.and_then(|values| values.of(&app.registry, &service, &slot));
     let heals = record_beat(&slot, app.clock.now_ms())?;
     note_origin(&slot, admitted);
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
@@ -111,10 +119,9 @@ pub(crate) fn beat(
     recovery::note_instance(app, || slot.key(service.key()));
     let mut heard = Heard { interval_ms: slot.with(Instance::beat_interval_ms), commands: Vec::new() };
     if let Some(instance) = to_store {
-        let seen = instance.version.stamp;
         let is_change = slot.with(|known| *known != instance);
         heard.interval_ms = instance.beat_interval_ms();
-        let command = Command::PutBack(slot.key(service.key()), instance, Some(seen));
+        let command = put_back(&service, &slot, instance);
         if is_change {
             heard.commands.push(command);
         } else {
@@ -151,10 +158,16 @@ pub(crate) fn hear(
     (namespace, name): (&str, &str),
     place: Place<'_>,
     search: Search,
+    values: Option<Values<'_>>,
 ) -> Option<InstanceKey> {
     let (cluster, ip, port) = place;
     let heard = app.registry.service(namespace, name).and_then(|service| {
         let slot = service.find(cluster, ip, port, true).or_else(|| target(&app.registry, &service, place, search))?;
+        // After a start, the owner may send the heartbeat back, which would then not be the first one here.
+        let to_store = values.and_then(|values| values.of(&app.registry, &service, &slot));
+        if let Some(changed) = to_store.filter(|instance| slot.with(|known| known != instance)) {
+            let _ = app.commit.post(put_back(&service, &slot, changed));
+        }
         if record_beat(&slot, app.clock.now_ms())? {
             // A full queue does no harm, because the owner makes the instance healthy as well and replicates that.
             let _ = app.commit.post(Command::TurnHealthy(slot.key(service.key())));

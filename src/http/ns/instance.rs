@@ -211,9 +211,7 @@ pub fn beat_of<'c>(
 ) -> Result<Step> {
     let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service)?;
     let answer = |interval_ms| Reply::json(answer_beat(call, interval_ms));
-    let values = full
-        .as_ref()
-        .and_then(|beat| Some(Values { metadata: beat.metadata.as_ref()?, weight: bounded_weight(beat.weight) }));
+    let values = full.as_ref().and_then(values_of);
     match (beat_known(call, &named, (&cluster, &ip, port), values, answer)?, &full) {
         (Some(step), _) => Ok(step),
         (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
@@ -242,6 +240,10 @@ pub(in crate::http) fn beat_known(
         return Ok(Some(answer));
     }
     call.change(|app, by| async move { instances::beats::finish(&app, &by, commands).await.map(|()| answer) }).map(Some)
+}
+
+fn values_of<'b>(beat: &'b Beat<'_>) -> Option<Values<'b>> {
+    Some(Values { metadata: beat.metadata.as_ref()?, weight: bounded_weight(beat.weight) })
 }
 
 /// The instance that a heartbeat is for.
@@ -277,9 +279,11 @@ pub(in crate::http) fn hear<'c>(
     call: &'c Call<'_>,
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Option<InstanceKey> {
-    let BeatTarget { named, ip, port, cluster, .. } = beat_target(call, service).ok()?;
+    let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service).ok()?;
     let admitted = call.admitted().ok()?;
-    instances::beats::hear(call.app, &admitted, (named.namespace, &named.name), (&cluster, &ip, port), call.search())
+    let values = full.as_ref().and_then(values_of);
+    let service = (named.namespace, &*named.name);
+    instances::beats::hear(call.app, &admitted, service, (&cluster, &ip, port), call.search(), values)
 }
 
 /// Lets a refused request pause a timeout if it is a heartbeat, see [`instances::beats::pause`].
