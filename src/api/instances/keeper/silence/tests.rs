@@ -109,7 +109,8 @@ fn a_sign_of_life_heals_at_once() {
 
 #[test]
 fn some_silences_prove_nothing() {
-    let causes: [(&str, fn(&mut Keeper)); 4] = [
+    type Cause = fn(&mut Keeper);
+    let causes: [(&str, Cause); 4] = [
         ("the client ends its connection", |keeper| keeper.close(1, HEARD_MS + 12_000)),
         ("the user has set the time to return", |keeper| keeper.silences.is_patient = true),
         ("the member was cut off", |keeper| {
