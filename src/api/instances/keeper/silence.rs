@@ -120,7 +120,8 @@ impl Keeper {
             let Lookup { service: Some(service), slot: Some(slot) } = self.registry.look_up(key) else { return false };
             let holds = self.holds.get(key).into_iter().flatten();
             let latest_ms = holds.map(|hold| heard_ms(hold.connection)).max().unwrap_or_default();
-            let is_ours = slot.with(node_of) == silence.node;
+            // A single node may have had another number before its restart.
+            let is_ours = !self.registry.is_member() || slot.with(node_of) == silence.node;
             if latest_ms > silence.heard_ms {
                 if is_ours && !self.registry.hearing().is_stale(latest_ms) && slot.beat(now_ms) == Arrival::Late {
                     self.tasks.extend([Task::Run(Command::TurnHealthy(key.clone()).into()), Task::Report(key.clone())]);

@@ -5,8 +5,9 @@ use super::*;
 use crate::commit::direct;
 use crate::model::Instance;
 use crate::model::fact::Stamp;
-use crate::model::fixtures::key;
+use crate::model::fixtures::{instance_row, key};
 use crate::model::lifetime::{ConnectedClient, Lifetime};
+use crate::model::parts::Parts;
 use crate::registry::Cut;
 
 /// The client's last message comes at this time.
@@ -123,6 +124,22 @@ fn some_silences_prove_nothing() {
         assert_eq!(provider.lost_within(12), None);
         cause(&mut provider.keeper);
         assert_eq!(provider.lost_within(39), None, "{name}");
+    }
+}
+
+#[test]
+fn a_member_leaves_an_instance_to_the_peer_that_its_row_names() {
+    for (is_member, expected) in [(true, None), (false, Some(15))] {
+        let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+        for key in SERVICES.map(|name| key(name, "10.0.0.1")) {
+            let mut parts = Parts::of(&provider.keeper.registry.fact(&key).unwrap()).unwrap();
+            parts.client.node = 7;
+            provider.keeper.registry.apply(instance_row(key, parts.into_instance(true)), HEARD_MS, false);
+        }
+        if is_member {
+            provider.keeper.registry.unlisted().keep();
+        }
+        assert_eq!(provider.lost_within(30), expected);
     }
 }
 
