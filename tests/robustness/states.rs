@@ -52,8 +52,11 @@ fn is_whole(cases: &[Case<'_>], rehearsal: &Rehearsal, state: &[Option<Shown>], 
     let copied = moments(cases, if is_exact { taken } else { reach(timeline, taken) });
     let backed_up =
         merged.map_or(vec![None], |made| moments(cases, reach(timeline, made)).into_iter().map(Some).collect());
-    let is_old = merged
-        .is_some_and(|made| timeline.is_long_ago(made.to, timeline.stored_until(taken.from, STORED_MS + UNNOTED_MS)));
+    // The age of a backup is a difference of dates, and the copy may have one from after a step of the clock.
+    let is_old = merged.is_some_and(|made| {
+        timeline.is_long_ago(made.to, timeline.stored_until(taken.from, STORED_MS + UNNOTED_MS))
+            && !timeline.goes_back(Span::new(made.to, taken.to))
+    });
     let fits = |subject: usize, copy: Span, backup: Option<Span>| {
         let (case, shown) = (&cases[subject], state[subject]);
         let is_ephemeral = case.subject.kind.is_ephemeral();

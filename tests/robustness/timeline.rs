@@ -252,8 +252,12 @@ impl<'h> Timeline<'h> {
     /// Whether the node's clock has shown a long time from a sign of life at `earlier_ms` or before, to `later_ms`.
     pub(crate) fn is_long_ago(&self, earlier_ms: u64, later_ms: u64) -> bool {
         let unseen = Span::new(rewind(&self.awake, earlier_ms, UNNOTED_MS + CLOCK_LAG_MS), later_ms);
-        let goes_back = |(span, fault): &(Span, Fault)| matches!(fault, Fault::Clock(..0)) && span.touches(unseen);
-        later_ms > earlier_ms + MAX_DOWNTIME_MS + UNNOTED_MS && !self.faults.iter().any(goes_back)
+        later_ms > earlier_ms + MAX_DOWNTIME_MS + UNNOTED_MS && !self.goes_back(unseen)
+    }
+
+    /// Whether the node's clock was set back in this time.
+    pub(crate) fn goes_back(&self, within: Span) -> bool {
+        self.faults.iter().any(|(span, fault)| matches!(fault, Fault::Clock(..0)) && span.touches(within))
     }
 
     /// Whether the process that ran at `at_ms` has certainly begun after a long downtime.

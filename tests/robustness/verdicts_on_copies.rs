@@ -2,7 +2,7 @@
 
 use crate::history::Act::{Put, Remove};
 use crate::history::Answer::Done;
-use crate::history::Fault::Start;
+use crate::history::Fault::{Clock, Start};
 use crate::history::Origin::{Backup, Copy, Spoilt, SpoiltKey};
 use crate::history::Outcome::{Damaged, Failed, Whole};
 use crate::history::{History, Kind, Origin, Outcome, Record, Rehearsal, Shown, Span};
@@ -64,4 +64,13 @@ fn a_merge_brings_back_all_but_old_ephemeral_instances() {
             Rehearsal { merged: Some(Span::new(8_000, 8_100)), ..rehearsal(Copy, taken_s, true, state(versions)) };
         assert_breaks(&with_rehearsal(merged), is_lie.then_some(NeverLies));
     }
+}
+
+#[test]
+fn a_backup_may_look_young_after_the_clock_was_set_back() {
+    let merged = Rehearsal { merged: Some(Span::new(8_000, 8_100)), ..rehearsal(Copy, 56, true, state([1, 1, 1])) };
+    let mut history = with_rehearsal(merged);
+    assert_breaks(&history, Some(NeverLies));
+    history.nodes[0].faults.insert(2, (Span::new(52_000, 52_010), Clock(-600)));
+    assert_breaks(&history, None);
 }
