@@ -161,9 +161,9 @@ fn query_by_http(seat: Seat<'_>) -> Reply<()> {
 }
 
 fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
-    let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    let port = seat.push_port();
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).expect("a free port");
     socket.set_nonblocking(true).expect("an open socket");
-    let port = socket.local_addr().expect("an address").port();
     let subscription = [service(), ("udpPort", port.to_string()), ("clientIP", "127.0.0.1".into())];
     let mut http = Http::of_library(seat, PATIENCE);
     loop {

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -14,6 +14,13 @@ use crate::server::Port;
 
 /// All instances belong to this service in the group `G`.
 pub(crate) const SERVICE: &str = "orders";
+
+/// A node goes on pushing to a port after its subscriber has gone, so no other subscriber may get that port. The system
+/// gives out none of these.
+const FIRST_PUSH_PORT: u16 = 61_000;
+/// A run has three namespaces or three members.
+const PUSH_PORTS: u16 = 3;
+static RUNS: AtomicU16 = AtomicU16::new(0);
 
 pub(crate) struct Stage<'s> {
     pub(crate) schedule: &'s Schedule,
@@ -29,6 +36,8 @@ pub(crate) struct Stage<'s> {
     /// The port of an instance in each local namespace that is always healthy. Without one, the protect threshold would show
     /// all others as healthy.
     pub(crate) anchor: Port,
+    /// The first of the UDP ports of this run's subscribers.
+    push_ports: u16,
     /// The other machines of a single node. A cluster has none.
     pub(crate) machines: Vec<RemoteMachine>,
     began: Instant,
@@ -62,6 +71,7 @@ impl<'s> Stage<'s> {
             disk: Mutex::new(()),
             ports,
             anchor: Port::reserve(),
+            push_ports: FIRST_PUSH_PORT + RUNS.fetch_add(1, Relaxed) % 1_000 * PUSH_PORTS,
             machines: (0..MACHINES).filter(|_| schedule.nodes == 1).map(|_| RemoteMachine::new()).collect(),
             began: Instant::now(),
             end_ms: u64::MAX.into(),
@@ -135,6 +145,12 @@ pub(crate) struct Seat<'s> {
 impl Seat<'_> {
     pub(crate) fn within(self, namespace: &'static str) -> Self {
         Self { namespace, ..self }
+    }
+
+    /// Returns the UDP port of the subscriber at this place.
+    pub(crate) fn push_port(self) -> u16 {
+        let namespace = self.stage.schedule.namespaces().iter().position(|one| *one == self.namespace);
+        self.stage.push_ports + (self.node + namespace.expect("a namespace of the schedule")) as u16
     }
 
     /// Returns the subjects in this namespace whose kind `is_wanted`.
