@@ -21,9 +21,11 @@ use super::{Registry, Service, Slot, digest};
 use crate::model::DEFAULT_BEAT_TIMEOUT_MS;
 use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
 
-/// A quiet of this many ms may be a lost network. Clients that live send something every 5 s.
+/// If no other machine has sent anything for this many ms, the node may have lost its network. Most living clients send
+/// something every 5 s.
 pub(crate) const QUIET_MS: u64 = 5_500;
-/// A quiet may be this many ms shorter than the timeout of a client that is only heard when it is asked.
+/// An idle client is heard up to this many ms after its question has become due, because the node only asks once a
+/// second.
 const ASKING_MS: u64 = 1_500;
 
 /// What a node knows about the client of one instance. All times are in ms.

@@ -56,6 +56,7 @@ impl Values<'_> {
         let is_own = known.version.is_of_client();
         let weight = if is_own && self.weight == 0.0 { known.weight } else { self.weight };
         let is_equal = weight == known.weight && known.metadata.as_ref() == Some(self.metadata);
+        // Nothing is new if the heartbeat repeats the client's own values, or differs from somebody else's.
         if is_own == is_equal || self.metadata.is_empty() || known.lifetime != Lifetime::Beats {
             None
         } else if is_own && is_first {
