@@ -151,8 +151,7 @@ class Story:
         self.checks.line(f"   first list {(time.monotonic() - started_at) * 1000:.0f} ms after the start")
         await self.checks.wait_for("a_new_client_finds_all_at_its_first_call", self.finds_all("new"))
         names = (self.port, NAMESPACE, GROUP, "paused")
-        paused = asyncio.ensure_future(
-            pause.keep_instances(program, names, map(instance, pause.PORTS), return_s + MARGIN_S))
+        paused = asyncio.ensure_future(pause.keep_instances(program, names, instance, return_s + MARGIN_S))
 
         got, end = [], time.monotonic() + return_s + MARGIN_S
         while time.monotonic() < end:
