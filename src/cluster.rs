@@ -40,7 +40,7 @@ pub(crate) mod transit;
 
 use std::sync::Arc;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -101,9 +101,6 @@ pub struct Cluster {
     peers: Arc<Peers>,
     changes: PendingChanges,
     core: Mutex<Core>,
-    /// True if this node has the data to serve clients. The flag is a copy of [`Core::has_data`], so that client
-    /// requests can read it without a lock.
-    has_data: AtomicBool,
     /// The queue for commands that change services and instances, and the async runtime that sends requests to other
     /// members. Both are missing until [`Driver::start`](driver::Driver::start) is called.
     driver: OnceLock<(CommandQueue, Handle)>,
@@ -118,6 +115,7 @@ impl Cluster {
     /// called.
     pub fn new(parts: Parts) -> Self {
         let Parts { settings, members, registry, commit, clock, peers, changes, has_data } = parts;
+        members.lacks_instances.store(!has_data, Ordering::Release);
         let core = Core::new(settings, members.clone(), registry.clone(), has_data, now(&clock, &commit));
         Self {
             members,
@@ -127,7 +125,6 @@ impl Cluster {
             peers,
             changes,
             core: Mutex::new(core),
-            has_data: AtomicBool::new(has_data),
             driver: OnceLock::new(),
             on_leave: OnceLock::new(),
             parcels: spread::Parcels::default(),
@@ -181,7 +178,7 @@ impl Cluster {
 
     /// Returns the reason why this node can't serve clients yet, or `None` if it can.
     pub fn obstacle(&self) -> Option<&'static str> {
-        (!self.has_data.load(Ordering::Acquire)).then_some(NOT_INITIALIZED)
+        self.members.lacks_instances.load(Ordering::Acquire).then_some(NOT_INITIALIZED)
     }
 
     /// Returns true when the start of this node is complete. It has then compared its data with those of a peer, or
@@ -333,7 +330,7 @@ impl Cluster {
     ) -> Vec<oneshot::Receiver<Result<()>>> {
         let mut core = self.core.lock();
         let actions = decide(&mut core, now(&self.clock, &self.commit));
-        self.has_data.store(core.has_data(), Ordering::Release);
+        self.members.lacks_instances.store(!core.has_data(), Ordering::Release);
         // Commands must run in the order in which `core` returns them. So add them to the queue while `core` is still
         // locked. Otherwise another thread could add later commands first.
         self.execute(actions)

@@ -22,10 +22,11 @@
 //!    the member that has the most.
 //! 3. When a majority of the members is lost for good, an operator can let one of the remaining members [continue
 //!    alone](go_on_alone). This creates a successor of the old group. The old members join the successor when they come
-//!    back.
+//!    back, if it lists them.
 //! 4. Nothing else can replace the data of one group with those of another.
+//! 5. A node that its group has left behind serves no clients until a leader takes it back (see `dismissal`).
 //!
-//! The leader updates the voters of the group when the member list changes (see `membership`). Each node has a random
+//! The leader updates the voters of the group when the member list changes (see `voters`). Each node has a random
 //! number that it keeps on disk. Raft identifies nodes by this number, so their addresses may change. A node that has
 //! lost its disk gets a new number and joins as a new node. A node that starts from an older copy of its disk keeps its
 //! number, and the leader sends it the missing entries again (openraft's feature `loosen-follower-log-revert`).
@@ -34,6 +35,7 @@
 
 mod alone;
 mod async_raft_log;
+mod dismissal;
 mod election;
 mod entry;
 mod group;
@@ -51,6 +53,7 @@ mod stored;
 #[cfg(test)]
 mod tests;
 mod types;
+mod voters;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -74,6 +77,7 @@ use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{self, RaftLog};
 pub use alone::go_on_alone;
 use async_raft_log::AsyncRaftLog;
+pub(crate) use dismissal::DISMISSED;
 use log::Log;
 pub use log::check_format;
 pub use message::GROUP;
@@ -97,9 +101,6 @@ pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
 /// refused.
 const WAITING: usize = 4_096;
-/// In a Raft group of two members, a member gives up its vote before it stops. The other member can then continue
-/// alone. If giving up the vote takes longer than this time, the member stops anyway.
-const STEP_ASIDE_LIMIT: Duration = Duration::from_secs(2);
 /// Time limit for closing the Raft log.
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 /// Error message for clients that have to wait until the Raft group has a leader. Nacos uses the same text.
@@ -152,6 +153,8 @@ struct Inner {
     /// happened. This value is then true, and the node accepts no commands, even as the leader. It becomes false when
     /// the other members have said which group they belong to.
     may_be_succeeded: AtomicBool,
+    /// The group that has gone on without this node, see `dismissal`.
+    dismissed_by: Mutex<Option<group::Lineage>>,
     /// Whether the node had a Raft log when it started.
     had_group: bool,
     caught_up: AtomicBool,
@@ -159,8 +162,7 @@ struct Inner {
     /// Whether this node has started without data of a Raft group, although another member has some. Without these
     /// data, its lists of persistent instances would be short.
     lacks_data: AtomicBool,
-    /// Whether this node is about to stop. In a Raft group of two members, it then gives up its vote, see
-    /// [`Consensus::step_aside`].
+    /// Whether this node is about to stop, see [`Consensus::step_aside`].
     is_leaving: AtomicBool,
     stopped: AtomicBool,
     /// Wakes the task that maintains the Raft group. Otherwise this task only runs at fixed intervals.
@@ -243,6 +245,7 @@ impl Consensus {
         if members.is_alone() && Log::holds_nothing(raft_log.content())? {
             return Ok(None);
         }
+        let dismissed_by = log::record(raft_log.content(), log::DISMISSED_BY)?;
         let raft_log = AsyncRaftLog::new(raft_log, budget);
         let id = group::identity(&raft_log).await?;
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
@@ -251,9 +254,10 @@ impl Consensus {
         let base = Base { id, apply, outcomes, registry, raft_log, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
-        members.set_identity(running.cluster_identity());
+        running.show_to(&members);
         let inner = Inner {
             had_group: running.log.last().is_some(),
+            dismissed_by: Mutex::new(dismissed_by),
             options,
             members,
             base,
@@ -310,7 +314,7 @@ impl Consensus {
         let may_be_behind =
             self.inner.serves_anyway.load(Ordering::Acquire) && !self.inner.lacks_data.load(Ordering::Acquire);
         let serves = self.has_caught_up() || may_be_behind;
-        (!serves).then_some(NO_LEADER)
+        self.is_dismissed().then_some(DISMISSED).or((!serves).then_some(NO_LEADER))
     }
 
     /// Allows the node to serve clients although it hasn't caught up with the Raft group. They may see outdated data.
@@ -392,8 +396,12 @@ impl Consensus {
         // The pause may also have come while the command was under way.
         let answer = answer.filter(|answer| matches!(answer, Response::Agreed(..)) || !(is_command && is_old()));
         let answer = answer.unwrap_or_else(|| Response::Undecided("the leader was paused".to_owned()));
-        let bytes = serde_json::to_vec(&answer);
-        bytes.map(Bytes::from).map_err(|fault| Error::Refused(format!("can't encode a Raft message: {fault}")))
+        answer.encode()
+    }
+
+    /// Returns the answer to the question which group this node belongs to.
+    pub(crate) async fn status_message(&self) -> Result<Bytes> {
+        Response::GroupStatus(self.inner.group_status().await).encode()
     }
 
     async fn answer(&self, envelope: Envelope) -> Response {
@@ -405,10 +413,11 @@ impl Consensus {
             return Response::AnotherId;
         }
         inner.base.network.note(&envelope.from, Some(envelope.id));
+        let is_foreign = |lineage: &group::Lineage| envelope.lineage != *lineage || inner.is_succeeded(lineage);
         let (raft, lineage) = {
             let running = inner.running.read().await;
             match &envelope.request {
-                _ if envelope.lineage != running.network.lineage => {}
+                _ if is_foreign(&running.network.lineage) => {}
                 Request::Append(request) => running.hear(request.vote, request.leader_commit),
                 Request::Snapshot(request) => running.hear(request.vote, None),
                 _ => {}
@@ -422,7 +431,7 @@ impl Consensus {
         let budget = inner.base.raft_log.budget();
         match envelope.request {
             Request::GroupStatus => Response::GroupStatus(inner.group_status().await),
-            _ if envelope.lineage != lineage => Response::AnotherGroup,
+            _ if is_foreign(&lineage) => Response::AnotherGroup,
             Request::Outcomes(index) => Response::Outcomes(inner.base.outcomes.at(index)),
             // openraft stands still, and its queue of messages has no limit.
             _ if inner.condition.log_hangs.load(Ordering::Relaxed) => Response::Closed,
@@ -442,24 +451,6 @@ impl Consensus {
                 inner.base.raft_log.snapshots().answer(&raft, piece, patience).await
             }
             request => self.lead(request).await,
-        }
-    }
-
-    /// Prepares a clean stop of this node. Call this while the node still answers other members.
-    ///
-    /// In a Raft group of two, one member can't continue without the vote of the other. The stopping node therefore
-    /// gives up its right to vote first, and gets it back after its next start.
-    pub async fn step_aside(&self) {
-        let own = &*self.inner.base.network.own;
-        let is_one_of_two = || {
-            let voters = self.state().map(|state| state.voters).unwrap_or_default();
-            voters.len() == 2 && voters.iter().any(|voter| voter == own)
-        };
-        self.inner.is_leaving.store(true, Ordering::Release);
-        self.inner.wake.notify_one();
-        let until = Instant::now() + STEP_ASIDE_LIMIT;
-        while is_one_of_two() && Instant::now() < until {
-            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
@@ -536,9 +527,17 @@ impl Base {
 }
 
 impl Running {
-    /// A node without entries may still join any group, so it has no [identity](crate::cluster::peer::identity).
-    fn cluster_identity(&self) -> Option<u64> {
-        self.log.last().and(self.network.lineage.0.first().copied())
+    /// Tells `members` the voters, and the [identity](crate::cluster::peer::identity) of the cluster. A node without
+    /// entries may still join any group, so it has none.
+    fn show_to(&self, members: &Members) {
+        members.set_identity(self.log.last().and(self.network.lineage.0.first().copied()));
+        let metrics = self.raft.metrics().borrow().clone();
+        let group = metrics.membership_config.membership();
+        // At another address, this node may run on a copy of a member's folder. It must not call the original's peers.
+        let stored = group.get_node(&metrics.id).map(|node| &*node.addr);
+        let counts = stored.map_or_else(|| !members.voters().is_empty(), |address| *address == *self.network.own);
+        let addresses = group.voter_ids().filter_map(|id| Some(self.network.address_of(id, group.get_node(&id)?)));
+        members.set_voters(addresses.filter(|_| counts).collect());
     }
 
     /// Stops openraft and waits until it no longer writes to the disk.

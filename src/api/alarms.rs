@@ -110,9 +110,10 @@ impl Node for App {
     }
 
     fn is_apart(&self) -> bool {
-        let members = self.members.all();
-        matches!(self.unfit().map(|unfit| unfit.trouble), Some(Trouble::CutOff | Trouble::Refused | Trouble::Unreached))
-            || members.iter().filter(|member| member.state != State::Up).count() * 2 > members.len()
+        let peers = self.members.counted();
+        let trouble = self.unfit().map(|unfit| unfit.trouble);
+        matches!(trouble, Some(Trouble::CutOff | Trouble::Refused | Trouble::Unreached | Trouble::Dismissed))
+            || peers.iter().filter(|peer| peer.state != State::Up).count() * 2 > peers.len() + 1
     }
 
     fn findings(&self) -> Vec<Finding> {

@@ -107,7 +107,7 @@ fn check_serving(app: &App, admitted: &Admitted) -> Result<()> {
     let has_own_data = || {
         let (report, table) = (&app.console.restart.report, app.registry.configurations());
         let is_intact = !report.created && report.damage.is_none() && table.doubt_us().is_none();
-        app.consensus.as_ref().is_none_or(|group| group.has_caught_up() || is_intact && group.obstacle().is_none())
+        app.consensus.as_ref().is_none_or(|group| (group.has_caught_up() || is_intact) && group.obstacle().is_none())
     };
     if admitted.standing() == Standing::Unsure && has_own_data() { Ok(()) } else { admitted.require_current() }
 }

@@ -60,7 +60,7 @@ impl App {
     /// Returns why the cluster can't store agreed data, if the disks of other members are the cause. This member stays
     /// fit, because it is the best that clients have.
     pub(super) fn cluster_trouble(&self) -> Option<String> {
-        let (links, others) = (&self.cluster.as_ref()?.peers().links, self.members.others());
+        let (links, others) = (&self.cluster.as_ref()?.peers().links, self.members.counted());
         let (mut able, mut failed) = (1, Vec::new());
         for address in others.iter().map(|member| member.address()) {
             match links.get(&address) {
@@ -158,6 +158,7 @@ fn signs(app: &App) -> Signs {
         log_failure: log_failure(app),
         turns: app.commit.status().turns(),
         applied: app.consensus.as_ref().map(|group| group.applied_index().unwrap_or_default()),
-        links: app.members.others().iter().map(|member| link(member.address())).collect(),
+        is_dismissed: app.consensus.as_ref().is_some_and(Consensus::is_dismissed),
+        links: app.members.counted().iter().map(|member| link(member.address())).collect(),
     }
 }

@@ -84,7 +84,7 @@ fn disks(state: &NodeState, budget: &DiskBudget) -> Disks {
 /// Works out what the disks of the members allow. Requests read the result, so call this several times a second.
 pub(super) fn compare_disks(app: &App) {
     let Some(cluster) = &app.cluster else { return };
-    let (links, others, budget) = (&cluster.peers().links, app.members.others(), app.commit.budget());
+    let (links, others, budget) = (&cluster.peers().links, app.members.counted(), app.commit.budget());
     let (mut present, mut able) = (vec![own_disk(budget)], 0);
     for address in others.iter().map(|member| member.address()) {
         let (limits, is_able) = match links.get(&address) {

@@ -28,7 +28,11 @@ pub(crate) fn unsettled(app: &App) -> Option<String> {
     if !state.voters.contains(&own) {
         return Some("this node doesn't vote yet".to_owned());
     }
-    if let Some(gone) = state.voters.iter().find(|voter| !app.members.knows(voter)) {
+    if let Some(refusal) = app.members.refusal() {
+        return Some(refusal);
+    }
+    let listed = app.members.listed();
+    if let Some(gone) = state.voters.iter().find(|voter| listed.iter().all(|member| member.address() != **voter)) {
         return Some(format!("{gone} still votes, but is no member"));
     }
     if !group.has_caught_up() || !cluster.has_started() {

@@ -4,9 +4,14 @@
 //! member reports itself. All members that are not DOWN share the ownership of the services (see [`Ownership`]). This
 //! module reads no clock. Callers pass the time, so that tests and simulations can choose it.
 
-use std::collections::BTreeMap;
+mod roster;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use parking_lot::RwLock;
 
@@ -16,6 +21,7 @@ use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::model::member::{Extend, FORMAT_LEVEL, Member, State};
 use crate::wire::member::state_word;
+use roster::Roster;
 
 /// When a member fails, many requests often fail at the same moment. All failures within this time count as one.
 const FAILURE_MS: u64 = 500;
@@ -31,13 +37,20 @@ pub struct Members {
     /// A member is DOWN after more than this number of failed requests in a row.
     max_failures: u32,
     identity: RwLock<Option<u64>>,
+    /// Whether this node runs without a cluster, so that it ignores the voters of a stored group.
+    pub(crate) is_single: bool,
+    /// Whether this node still waits for its first copy of the ephemeral instances.
+    pub(crate) lacks_instances: AtomicBool,
 }
 
 struct List {
     own: Member,
     own_host: Arc<Host>,
+    roster: Roster,
     /// The peers by address.
     others: BTreeMap<String, Entry>,
+    /// The stored format levels of those that had joined before the start, until they have an entry.
+    stored_levels: BTreeMap<String, Level>,
 }
 
 struct Entry {
@@ -53,13 +66,15 @@ struct Entry {
     host: Arc<Host>,
     /// The format level that counts until the member reports itself.
     assumed_level: Level,
+    /// Whether the member has had a vote. One of two members gives its vote up while it is stopped.
+    has_joined: bool,
 }
 
 impl Entry {
     fn new(mut member: Member, is_known: bool) -> Self {
         member.state = State::Down;
         let host = Host::new(&member.ip);
-        Self { member, is_known, failed_ms: 0, heard: 0, host, assumed_level: format::BASE }
+        Self { member, is_known, failed_ms: 0, heard: 0, host, assumed_level: format::BASE, has_joined: false }
     }
 
     fn format_level(&self) -> Level {
@@ -74,23 +89,29 @@ impl Entry {
 impl Members {
     /// Creates the member list of a node that runs alone, without a cluster.
     pub fn alone(own: Member) -> Self {
-        Self::new(own, [], 0)
+        Self { is_single: true, ..Self::new(own, [], 0) }
     }
 
     /// Creates the list of this node and `others`, whose state is still unknown. A member is DOWN after more than
     /// `max_failures` failed requests in a row.
     pub fn new(mut own: Member, others: impl IntoIterator<Item = Member>, max_failures: u32) -> Self {
-        let address = own.address();
-        let others = others.into_iter().map(|other| (other.address(), Entry::new(other, false)));
-        let others: BTreeMap<String, Entry> = others.filter(|(other, _)| *other != address).collect();
-        own.extend.nacre = (!others.is_empty()).then_some(PROTOCOL);
+        let roster = Roster { listed: others.into_iter().collect(), ..Roster::default() };
+        own.extend.nacre = roster.nodes().any(|other| other.address() != own.address()).then_some(PROTOCOL);
         if own.is_nacre() {
             own.extend.others.push((FORMAT_LEVEL.to_owned(), format::KNOWN.to_string()));
         }
-        let mut list = List { own_host: Host::new(&own.ip), own, others };
+        let own_host = Host::new(&own.ip);
+        let mut list = List { own, own_host, roster, others: BTreeMap::new(), stored_levels: BTreeMap::new() };
+        list.follow_roster(false);
         list.drop_aliases();
-        let ownership = RwLock::new(Arc::new(list.ownership()));
-        Self { list: RwLock::new(list), ownership, max_failures, identity: RwLock::default() }
+        Self {
+            ownership: RwLock::new(Arc::new(list.ownership())),
+            list: RwLock::new(list),
+            max_failures,
+            identity: RwLock::default(),
+            is_single: false,
+            lacks_instances: AtomicBool::new(false),
+        }
     }
 
     /// Returns the [identity](super::peer::identity) of the cluster, once this node has it.
@@ -121,6 +142,75 @@ impl Members {
         self.list.read().others.values().map(|entry| entry.member.clone()).collect()
     }
 
+    /// Returns the members that this node's list names, and this node, ordered by address.
+    pub(crate) fn listed(&self) -> Vec<Member> {
+        let mut all = self.all();
+        let list = self.list.read();
+        all.retain(|member| member.address() == list.own.address() || list.roster.lists(&member.address()));
+        all
+    }
+
+    /// Whether the list that is in effect names this node.
+    pub(crate) fn lists_itself(&self) -> bool {
+        let list = self.list.read();
+        list.roster.lists(&list.own.address())
+    }
+
+    /// Returns the peers that count for a majority. Once there is a Raft group, those are its voters and the Nacos nodes.
+    pub(crate) fn counted(&self) -> Vec<Member> {
+        let List { roster: Roster { voters, .. }, others, .. } = &*self.list.read();
+        let counts = |member: &Member| voters.is_empty() || member.is_nacos() || voters.contains(&member.address());
+        others.values().map(|entry| &entry.member).filter(|member| counts(member)).cloned().collect()
+    }
+
+    /// Returns the addresses of the voters. There are none while this node has no group whose addresses count.
+    pub(crate) fn voters(&self) -> BTreeSet<String> {
+        self.list.read().roster.voters.clone()
+    }
+
+    /// Makes the voters of the Raft group members, whether or not they are listed.
+    pub(crate) fn set_voters(&self, voters: BTreeSet<String>) {
+        if self.is_single || self.list.read().roster.voters == voters {
+            return;
+        }
+        self.change(|list| {
+            // The leader has only let a new voter join because it knows the level in use.
+            let level = if list.roster.voters.is_empty() { format::BASE } else { list.level_in_use() };
+            list.roster.voters = voters;
+            if let Some(refused) = list.roster.refused.take() {
+                list.roster.ask(refused, &list.own.address());
+            }
+            list.follow_roster(true);
+            for (address, entry) in list.others.iter_mut().filter(|(_, entry)| !entry.has_joined) {
+                if list.roster.voters.contains(address) {
+                    entry.has_joined = true;
+                    entry.assumed_level = level;
+                }
+            }
+        });
+    }
+
+    /// Makes the nodes at these addresses members until the next call.
+    pub(crate) fn set_guests(&self, guests: BTreeSet<String>) {
+        if !self.is_single && self.list.read().roster.guests != guests {
+            self.change(|list| {
+                list.roster.guests = guests;
+                list.follow_roster(true);
+            });
+        }
+    }
+
+    /// Returns why the latest list is not in effect.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let Roster { refused, voters, .. } = &self.list.read().roster;
+        refused.as_ref()?;
+        let voters = voters.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        Some(format!(
+            "the new list names none of the members that have the data ({voters}); keep one of them until the new nodes \
+             have joined"
+        ))
+    }
+
     /// Returns the member with this address.
     pub fn find(&self, address: &str) -> Option<Member> {
         let list = self.list.read();
@@ -146,26 +236,32 @@ impl Members {
         self.list.read().others.get(address).is_some_and(|entry| entry.member.is_nacos())
     }
 
-    /// Returns the format levels of the peers that know more than the first one, by their addresses.
-    pub(crate) fn newer_levels(&self) -> BTreeMap<String, Level> {
+    /// Returns the format levels of the peers that have joined the Raft group, by their addresses.
+    pub(crate) fn joined_levels(&self) -> BTreeMap<String, Level> {
         let list = self.list.read();
-        let levels = list.others.iter().map(|(address, entry)| (address.clone(), entry.format_level()));
-        levels.filter(|(_, level)| *level > format::BASE).collect()
+        let joined = list.others.iter().filter(|(_, entry)| entry.has_joined);
+        joined.map(|(address, entry)| (address.clone(), entry.format_level())).collect()
     }
 
-    /// Lets these format levels count for the peers that haven't reported themselves yet.
+    /// Takes the [`joined_levels`](Self::joined_levels) of the last run. Each counts until its member reports itself.
     pub(crate) fn assume_levels(&self, levels: &BTreeMap<String, Level>) {
-        for (address, entry) in &mut self.list.write().others {
-            entry.assumed_level = levels.get(address).copied().unwrap_or(format::BASE);
-        }
+        self.change(|list| {
+            list.stored_levels = levels.clone();
+            list.follow_roster(true);
+        });
     }
 
-    /// Fails with the names of the peers that haven't reported the format level `needed`. Nacos nodes don't count,
-    /// because they get no data in nacre's formats.
+    /// Whether the peer at `address` has reported a format level that all members may use.
+    pub(crate) fn knows_level_in_use(&self, address: &str) -> bool {
+        let list = self.list.read();
+        list.others.get(address).is_some_and(|entry| entry.format_level() >= list.level_in_use())
+    }
+
+    /// Fails with the names of the peers that hold back the format level `needed`.
     pub(crate) fn require_level(&self, needed: Level) -> Result<()> {
         let list = self.list.read();
-        let behind = list.others.iter().filter(|(_, entry)| !entry.member.is_nacos() && entry.format_level() < needed);
-        let behind: Vec<&str> = behind.map(|(address, _)| address.as_str()).collect();
+        let behind: Vec<&str> =
+            list.levels().filter(|(_, level)| *level < needed).map(|(address, _)| address).collect();
         if behind.is_empty() {
             return Ok(());
         }
@@ -280,24 +376,22 @@ impl Members {
     }
 
     /// Replaces the list of members. Members that were in the old list keep their state. New members are DOWN until
-    /// they answer a request. This node stays a member, even if the new list doesn't contain it.
+    /// they answer a request. This node and the voters of its Raft group stay members, even if the new list doesn't
+    /// contain them. A list without any of these voters only takes effect once one of its entries votes.
     pub fn replace(&self, members: impl IntoIterator<Item = Member>) {
         self.change(|list| {
-            let own = list.own.address();
-            let mut before = std::mem::take(&mut list.others);
-            for member in members {
-                let address = member.address();
-                if address != own {
-                    let entry = before.remove(&address).unwrap_or_else(|| Entry::new(member, true));
-                    list.others.insert(address, entry);
-                }
-            }
+            list.roster.ask(members.into_iter().collect(), &list.own.address());
+            list.follow_roster(true);
         });
     }
 
-    /// Removes the members at `addresses`. This node never leaves its own list.
+    /// Removes the members at `addresses` from the list. This node never leaves its own list.
     pub fn remove(&self, addresses: &[String]) {
-        self.change(|list| addresses.iter().for_each(|address| drop(list.others.remove(address))));
+        self.change(|list| {
+            let own = list.own.address();
+            list.roster.listed.retain(|member| member.address() == own || !addresses.contains(&member.address()));
+            list.follow_roster(true);
+        });
     }
 
     /// Changes the member list, and then computes again which member owns which service.
@@ -347,6 +441,35 @@ impl Entry {
 }
 
 impl List {
+    /// Gives each node of the roster an entry, and drops the others. `is_known` is the value for new entries.
+    fn follow_roster(&mut self, is_known: bool) {
+        let mut before = std::mem::take(&mut self.others);
+        for member in self.roster.nodes().filter(|member| member.address() != self.own.address()) {
+            let address = member.address();
+            let known = before.remove(&address);
+            let entry = self.others.entry(address.clone());
+            let entry = entry.or_insert_with(|| known.unwrap_or_else(|| Entry::new(member, is_known)));
+            if let Some(level) = self.stored_levels.remove(&address) {
+                entry.has_joined = true;
+                entry.assumed_level = level;
+            }
+        }
+    }
+
+    /// Returns the peers that can hold back a format level, each with its own. Nacos nodes get no data in nacre's formats,
+    /// and a node that has never joined an existing group has to know the level in use.
+    fn levels(&self) -> impl Iterator<Item = (&str, Level)> {
+        let counts = |entry: &Entry| !entry.member.is_nacos() && (entry.has_joined || self.roster.voters.is_empty());
+        self.others
+            .iter()
+            .filter(move |(_, entry)| counts(entry))
+            .map(|(address, entry)| (&**address, entry.format_level()))
+    }
+
+    fn level_in_use(&self) -> Level {
+        self.levels().map(|(_, level)| level).fold(format::KNOWN, Level::min)
+    }
+
     /// Removes the entries that are only further addresses of a listed member.
     fn drop_aliases(&mut self) {
         let all = self.others.values().map(|entry| &entry.member).chain([&self.own]);
@@ -358,112 +481,5 @@ impl List {
         let healthy =
             self.others.iter().filter(|(_, entry)| entry.is_healthy()).map(|(address, _)| Arc::from(&**address));
         Ownership::new(self.own.address().into(), healthy, self.others.is_empty())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn three(max_failures: u32) -> Members {
-        let others = [2, 3].map(|n| Member::new(&format!("10.0.0.{n}"), 8848));
-        Members::new(Member::new("10.0.0.1", 8848), others, max_failures)
-    }
-
-    fn healthy(members: &Members) -> Vec<String> {
-        members.ownership().healthy().iter().map(|address| address.trim_end_matches(":8848").to_owned()).collect()
-    }
-
-    #[test]
-    fn only_reports_about_members_count() {
-        let members = Members::alone(Member::new("10.0.0.1", 8848));
-        assert!(!members.note_report("10.0.0.2:8848", Extend::default(), 5));
-        assert_eq!(members.own().extend.refreshed_ms, None);
-        assert!(members.note_report("10.0.0.1:8848", Extend::default(), 5));
-        assert_eq!((members.own().extend.refreshed_ms, members.all().len()), (Some(5), 1));
-        assert!(members.is_alone());
-    }
-
-    #[test]
-    fn a_member_counts_as_healthy_until_its_state_is_known() {
-        let members = three(3);
-        assert_eq!(members.others().iter().map(|m| m.state).collect::<Vec<_>>(), [State::Down; 2]);
-        assert_eq!(healthy(&members), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
-        members.note_refusal("10.0.0.2:8848", 0, 1);
-        assert_eq!(healthy(&members), ["10.0.0.1", "10.0.0.3"]);
-    }
-
-    #[test]
-    fn four_failures_in_a_row_are_one_too_many() {
-        let members = three(3);
-        for (failures, now_ms) in [(1, 1_000), (1, 1_400), (2, 2_000), (3, 3_000)] {
-            members.note_failure("10.0.0.2:8848", now_ms);
-            let member = members.find("10.0.0.2:8848").unwrap();
-            // The member is shown as DOWN from the start, because it has never answered.
-            assert_eq!((member.failures, member.state), (failures, State::Down));
-        }
-        members.note_success("10.0.0.2:8848");
-        for now_ms in [10_000, 11_000, 12_000] {
-            members.note_failure("10.0.0.2:8848", now_ms);
-            assert_eq!(members.find("10.0.0.2:8848").unwrap().state, State::Suspicious);
-            assert_eq!(healthy(&members).len(), 3);
-        }
-        members.note_failure("10.0.0.2:8848", 13_000);
-        assert_eq!(members.find("10.0.0.2:8848").unwrap().state, State::Down);
-        assert_eq!(healthy(&members), ["10.0.0.1", "10.0.0.3"]);
-        members.note_report("10.0.0.2:8848", Extend::default(), 7);
-        assert_eq!((members.find("10.0.0.2:8848").unwrap().failures, healthy(&members).len()), (0, 3));
-    }
-
-    #[test]
-    fn a_refusal_is_ignored_if_the_member_has_answered_since() {
-        let members = three(3);
-        let heard = members.heard("10.0.0.2:8848");
-        members.note_report("10.0.0.2:8848", Extend::default(), 5);
-        members.note_refusal("10.0.0.2:8848", heard, 1_000);
-        assert_eq!(members.find("10.0.0.2:8848").map(|member| (member.failures, member.state)), Some((0, State::Up)));
-        members.note_refusal("10.0.0.2:8848", members.heard("10.0.0.2:8848"), 1_001);
-        assert_eq!(members.state("10.0.0.2:8848"), Some(State::Down));
-    }
-
-    #[test]
-    fn each_change_of_a_state_is_logged_once() {
-        let mut entry = Entry::new(Member::new("10.0.0.2", 8848), false);
-        assert_eq!(entry.describe_change(State::Up).as_deref(), Some("member 10.0.0.2:8848 is UP, was unknown"));
-        entry.note_alive();
-        assert_eq!(entry.describe_change(State::Up), None);
-        entry.member.failures = 1;
-        let message = entry.describe_change(State::Suspicious);
-        assert_eq!(message.as_deref(), Some("member 10.0.0.2:8848 is SUSPICIOUS, was UP, failed requests in a row: 1"));
-        entry.set_state(State::Suspicious);
-        entry.member.failures = 2;
-        assert_eq!(entry.describe_change(State::Suspicious), None);
-        assert!(entry.describe_change(State::Down).is_some_and(|message| message.contains("is DOWN, was SUSPICIOUS")));
-    }
-
-    #[test]
-    fn a_new_list_keeps_the_state_of_known_members() {
-        let members = three(3);
-        members.note_success("10.0.0.2:8848");
-        members.replace(["10.0.0.2", "10.0.0.4"].map(|ip| Member::new(ip, 8848)));
-        assert_eq!(healthy(&members), ["10.0.0.1", "10.0.0.2"]);
-        assert_eq!(members.find("10.0.0.4:8848").unwrap().state, State::Down);
-        members.remove(&["10.0.0.2:8848".into(), "10.0.0.1:8848".into()]);
-        assert_eq!(members.all().len(), 2);
-        assert!(!members.is_alone());
-    }
-
-    #[tokio::test]
-    async fn connections_from_members() {
-        let members = three(0);
-        let from = |ip: &str| members.is_from_member(ip.parse().unwrap());
-        assert!(from("10.0.0.1") && from("10.0.0.3") && from("::ffff:10.0.0.3"));
-        assert!(!from("10.0.0.4") && !from("127.0.0.1"));
-        let speaks = |address: &str| members.is_from(address, "10.0.0.3".parse().unwrap());
-        assert!(speaks("10.0.0.3:8848") && !speaks("10.0.0.2:8848") && !speaks("10.0.0.4:8848"));
-        members.replace([Member::new("localhost", 1)]);
-        assert!(!from("10.0.0.3") && !from("127.0.0.1"));
-        members.host("localhost:1").unwrap().look_up().await;
-        assert!(from("127.0.0.1") && members.is_from("localhost:1", "127.0.0.1".parse().unwrap()));
     }
 }

@@ -68,7 +68,7 @@ impl Cluster {
         let age_us = stamp.map_or(0, |stamp| self.commit.time().now_us().saturating_sub(stamp.time_us));
         let deadline = Instant::now() + PATIENCE.saturating_sub(Duration::from_micros(age_us)).max(LEAST_PATIENCE);
         let ((sender, mut receipts), mut having, mut lacking) = (unbounded_channel(), 1, 0);
-        for to in self.members.others().iter().filter(|member| !member.is_nacos()).map(|member| member.address()) {
+        for to in self.members.counted().iter().filter(|member| !member.is_nacos()).map(|member| member.address()) {
             let silence = self.peers.links.silence(&to);
             lacking += usize::from(silence.is_none_or(|silence| silence < LOST));
             if silence.is_none() {

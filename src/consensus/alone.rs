@@ -4,7 +4,9 @@
 //! The operator runs a command on the stopped node, which changes the node's Raft log in two ways. The log gets the
 //! identity of a new group that succeeds the old one. It also gets one more entry, which makes this node the only
 //! voter. When the node starts, it therefore becomes the leader, and all entries in its log count as committed. When
-//! the old members come back, they notice the new group and join it.
+//! the old members come back, they notice the new group and join it if it lists them.
+//!
+//! A [dismissed](super::dismissal) node has outdated data. Its new group succeeds none, so that it replaces nobody's.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,7 +14,8 @@ use std::path::Path;
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Vote};
 
 use super::FOLDER;
-use super::log::{ID, LINEAGE, State, VOTE, check_format, json, record};
+use super::group::Lineage;
+use super::log::{DISMISSED_BY, ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
 use crate::error::{Error, Result};
 use crate::os::clock::wall_now_ms;
@@ -35,12 +38,20 @@ pub fn go_on_alone(data: &Path) -> Result<String> {
     check_format(data)?;
     upgrade::run(data, &|_| {})?;
     let mut raft_log = RaftLog::open(&dir, Durability::Synced, wall_now_ms())?;
+    let others = if is_dismissed(&raft_log)? {
+        "its cluster had gone on without it, so it begins a new one, which only nodes with empty data folders join"
+    } else {
+        "other members join it when they come back, if it lists them; persistent data that only they have are lost"
+    };
     let last = succeed(&mut raft_log)?.ok_or_else(none)?;
     Ok(format!(
-        "this node goes on alone with all data up to entry {} of term {}; start it now\n\
-         other members join it when they come back; persistent data that only they have are lost\n",
+        "this node goes on alone with all data up to entry {} of term {}; start it now\n{others}\n",
         last.index, last.leader_id.term
     ))
+}
+
+fn is_dismissed(raft_log: &RaftLog) -> Result<bool> {
+    Ok(record::<Lineage>(raft_log.content(), DISMISSED_BY)?.is_some())
 }
 
 /// Changes the Raft log so that it belongs to a new group whose only voter is this node. Returns the position of the
@@ -54,8 +65,10 @@ pub(super) fn succeed(raft_log: &mut RaftLog) -> Result<Option<Position>> {
     let voters = openraft::Membership::new(vec![[id].into()], BTreeMap::from([(id, BasicNode::default())]));
     let entry = Entry { log_id, payload: EntryPayload::Membership(voters) };
     let failed = |fault: Fault| Error::Setup(format!("can't change the Raft log: {fault}"));
+    let predecessor = if is_dismissed(raft_log)? { Lineage::default() } else { state.lineage };
     let records = vec![
-        (LINEAGE, json(&state.lineage.successor()?).map_err(failed)?),
+        (LINEAGE, json(&predecessor.successor()?).map_err(failed)?),
+        (DISMISSED_BY, json(&None::<Lineage>).map_err(failed)?),
         (VOTE, json(&Vote::new(term, id)).map_err(failed)?),
     ];
     let put = vec![(log_id.index, json(&entry).map_err(failed)?)];

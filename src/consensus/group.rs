@@ -2,7 +2,7 @@
 //!
 //! A cluster normally keeps its Raft group forever. But if a majority of the members is lost for good, an operator can
 //! let a remaining member start a new group, the successor of the old one. Members that come back later join the
-//! successor. Nothing else makes a node change its group. A node without a log joins any group.
+//! successor if it lists them. Nothing else makes a node change its group. A node without a log joins any group.
 //!
 //! Every group has a random number. A [`Lineage`] consists of this number and the numbers of all earlier groups. Every
 //! message contains the lineage of its sender, and nodes only cooperate if their lineages are the same.
@@ -26,6 +26,7 @@ use super::state_machine;
 use super::types::{Config, Entry, Fault, Id, Position, Raft};
 use super::{GROUP, Inner};
 use crate::error::{Error, Result};
+use crate::model::member::Member;
 use crate::store::Durability;
 use crate::store::raft_log::RaftLogUpdate;
 
@@ -122,6 +123,8 @@ impl Inner {
             // with log entries is in a group already, so it doesn't have to count its rows.
             rows: if last.is_some() { 0 } else { self.base.registry.agreed_rows().len() as u64 },
             members: self.listed(),
+            peers: self.members.all().iter().map(Member::address).collect(),
+            lacks_instances: self.members.lacks_instances.load(Ordering::Acquire),
             is_led,
             may_be_outdated: !self.caught_up.load(Ordering::Acquire),
             cannot_store: !self.can_store(),
@@ -129,10 +132,10 @@ impl Inner {
         }
     }
 
-    /// Returns the addresses of the members that can be in the Raft group, including this node. Real Nacos servers in
+    /// Returns the addresses of the listed nodes that can be in the Raft group, and of this node. Real Nacos servers in
     /// the cluster are left out, because they have a Raft group of their own.
     pub(super) fn listed(&self) -> Vec<String> {
-        let all = self.members.all();
+        let all = self.members.listed();
         all.iter().filter(|member| !member.is_nacos()).map(|member| member.address()).collect()
     }
 
@@ -140,7 +143,12 @@ impl Inner {
     pub(super) async fn ask_all(&self) -> BTreeMap<String, GroupStatus> {
         let network = self.running.read().await.network.clone();
         let mut asking = tokio::task::JoinSet::new();
-        for address in self.listed().into_iter().filter(|address| self.members.is_nacre(address)) {
+        // A Nacos node must only get requests that it knows. A node that refuses this one reports nothing about itself.
+        let voters = self.members.voters();
+        let is_asked = |peer: &&Member| {
+            !peer.is_nacos() && (peer.is_nacre() || peer.failures > 0 || voters.contains(&peer.address()))
+        };
+        for address in self.members.others().iter().filter(is_asked).map(Member::address) {
             let network = network.clone();
             asking.spawn(async move {
                 let answer = network.ask(&address, None, Request::GroupStatus, ASK_LIMIT).await;
@@ -170,16 +178,9 @@ impl Inner {
             self.lacks_data.store(true, Ordering::Release);
         }
         if let Some(lineage) = successor(&own, others) {
-            if own.last.is_some() {
-                tracing::error!(
-                    "an operator has let another member go on alone while this node was away; this node joins the new group \
-                     and gives up changes that only the old group has"
-                );
-            }
-            self.restart_log(&own, lineage, None).await;
-            return true;
+            return self.follow_successor(&own, lineage, others).await;
         }
-        self.may_be_succeeded.store(false, Ordering::Release);
+        self.may_be_succeeded.store(self.is_succeeded(&own.lineage), Ordering::Release);
         if own.last.is_some() {
             return false;
         }
@@ -199,6 +200,38 @@ impl Inner {
             Ok(lineage) => self.restart_log(&own, lineage, Some(&all)).await,
             Err(error) => tracing::error!(%error, "can't found the Raft group"),
         }
+        true
+    }
+
+    /// Joins the group `lineage`, unless this node has data and that group doesn't list it. Returns whether it has joined.
+    async fn follow_successor(
+        &self,
+        own: &GroupStatus,
+        lineage: Lineage,
+        others: &BTreeMap<String, GroupStatus>,
+    ) -> bool {
+        if own.last.is_some() {
+            self.may_be_succeeded.store(true, Ordering::Release);
+            let is_news = self.set_dismissal(Some(lineage.clone())).await;
+            if !others.values().any(|other| other.lineage == lineage && other.talks_to(&self.base.network.own)) {
+                if is_news {
+                    tracing::error!(
+                        "an operator has let another member go on alone while this node was away; this node keeps its data, \
+                         and serves no clients until that member lists it"
+                    );
+                    // A new instance is no leader.
+                    self.renew_instance().await;
+                }
+                return false;
+            }
+            tracing::error!(
+                "an operator has let another member go on alone while this node was away; this node joins the new group \
+                 and gives up changes that only the old group has"
+            );
+            // The voters of the old group end with its log.
+            self.members.set_guests(others.keys().cloned().collect());
+        }
+        self.restart_log(own, lineage, None).await;
         true
     }
 

@@ -30,6 +30,8 @@ pub(super) const ID: &str = "id";
 pub(super) const VOTE: &str = "vote";
 pub(super) const LINEAGE: &str = "lineage";
 const PURGED: &str = "purged";
+/// The name of the lineage of a group that has gone on without this node.
+pub(super) const DISMISSED_BY: &str = "dismissed-by";
 /// Approximate maximum size of the log entries in one message, in bytes. A single larger entry is sent alone.
 const READ_BYTES: usize = 256 * 1024;
 
@@ -223,6 +225,11 @@ impl Log {
         self.write(format::BASE, RaftLogUpdate { remove: Some((0, u64::MAX)), put, records }).await?;
         *self.state.write() = State { lineage, entries, vote: None, purged };
         Ok(())
+    }
+
+    pub(super) async fn store_dismissal(&self, by: Option<&Lineage>) -> Result<(), Fault> {
+        let records = vec![(DISMISSED_BY, json(&by)?)];
+        self.write(format::BASE, RaftLogUpdate { records, ..RaftLogUpdate::default() }).await
     }
 
     /// Returns the index of each entry, and the size of its commands in bytes.

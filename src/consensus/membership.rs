@@ -2,14 +2,14 @@
 //! regular intervals:
 //!
 //! - It finds the Raft group that this node belongs to.
-//! - If this node is the leader, it changes the voters of the group to match the list of cluster members.
+//! - If this node is the leader, it changes the [voters](super::voters) of the group to match the list of cluster members.
 //! - It replaces the running instance of openraft after a failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::{BasicNode, ChangeMembers, ServerState};
+use openraft::ServerState;
 
 use super::group::{ASK_LIMIT, has_vote};
 use super::message::{GroupStatus, Request};
@@ -19,12 +19,8 @@ use crate::cluster::message::Failure;
 use crate::model::member::Member;
 use crate::store::Durability;
 
-/// Time limit for one change of the voters.
-const CHANGE_LIMIT: Duration = Duration::from_secs(5);
 /// Time limit for one attempt to apply everything that the leader has committed.
 const CATCH_UP: Duration = Duration::from_secs(2);
-/// A new member gets a vote when it lacks at most this many log entries.
-const LAG: u64 = 64;
 
 /// Maintains the Raft group until the node stops.
 pub(super) async fn run(consensus: Consensus) {
@@ -47,7 +43,8 @@ pub(super) async fn run(consensus: Consensus) {
         }
         let fault = inner.running.read().await.fault();
         if let Some(fault) = fault {
-            inner.replace_instance(&fault).await;
+            tracing::error!(fault, "Raft has failed on this node; restarting it");
+            inner.renew_instance().await;
             continue;
         }
         let metrics = inner.metrics().await;
@@ -55,20 +52,32 @@ pub(super) async fn run(consensus: Consensus) {
             led_by = Some(metrics.current_leader);
             log_leader(&metrics);
         }
-        let leads = metrics.state == ServerState::Leader;
-        if leads || metrics.current_leader.is_none() || inner.may_be_succeeded.load(Ordering::Acquire) {
+        let leads = metrics.state == ServerState::Leader && metrics.current_leader == Some(metrics.id);
+        if metrics.current_leader.is_some() {
+            inner.end_dismissal().await;
+        }
+        // A member that fails this one may have gone on alone, and the leader may not reach it.
+        let misses_peer = consensus.has_caught_up() && inner.members.counted().iter().any(|peer| peer.failures > 0);
+        if leads || metrics.current_leader.is_none() || misses_peer || inner.may_be_succeeded.load(Ordering::Acquire) {
             let others = inner.ask_all().await;
             if inner.find_group(&others).await {
                 continue;
             }
-            let is_lost = inner.has_no_leader_for_long();
+            if inner.metrics().await.current_leader.is_none() {
+                inner.learn_from(&others).await;
+            }
+            let is_lost = inner.has_no_leader_for_long() && !consensus.is_dismissed();
             if is_lost && !told_why {
                 inner.log_missing_members(&others).await;
             }
             told_why = is_lost;
-            if leads && !inner.condition.hands_over.load(Ordering::Relaxed) {
-                inner.update_voters(&metrics, others).await;
+            if leads && inner.leads(&inner.metrics().await) {
+                inner.update_voters(&others).await;
             }
+        }
+        let has = |id: Id| metrics.membership_config.membership().get_node(&id).is_some();
+        if !leads && metrics.current_leader.is_some_and(has) && has(metrics.id) {
+            inner.members.set_guests(BTreeSet::new());
         }
         if !consensus.has_caught_up() && consensus.catch_up(CATCH_UP).await {
             inner.note_leader(Some(&inner.metrics().await));
@@ -119,9 +128,8 @@ fn log_leader(metrics: &Metrics) {
 }
 
 impl Inner {
-    /// Starts a new instance of openraft after a failure, for example because the disk was full.
-    async fn replace_instance(&self, fault: &str) {
-        tracing::error!(fault, "Raft has failed on this node; restarting it");
+    /// Replaces the instance of openraft, as after a failure.
+    pub(super) async fn renew_instance(&self) {
         let mut running = self.running.write().await;
         if !self.stopped.load(Ordering::Acquire) {
             running.end().await;
@@ -132,8 +140,8 @@ impl Inner {
     /// Returns the addresses of those cluster members that were asked for their state but didn't answer. `others`
     /// contains the states of the members that answered, by address.
     fn silent(&self, others: &BTreeMap<String, GroupStatus>) -> BTreeSet<String> {
-        let listed = self.listed().into_iter().filter(|address| **address != *self.base.network.own);
-        listed.filter(|address| !others.contains_key(address)).collect()
+        let peers = self.members.others().into_iter().filter(|peer| !peer.is_nacos()).map(|peer| peer.address());
+        peers.filter(|address| !others.contains_key(address)).collect()
     }
 
     /// Logs why persistent data can't be changed and what an operator can do.
@@ -190,74 +198,6 @@ impl Inner {
         None
     }
 
-    /// Compares the Raft group with the list of cluster members. If they differ, this method makes one change to the
-    /// group. Only the leader calls it. `others` contains the states of the members that have answered, by address.
-    async fn update_voters(&self, metrics: &Metrics, others: BTreeMap<String, GroupStatus>) {
-        let silent = self.silent(&others);
-        // Find out whether this node has been removed from the cluster. Its own member list can't tell, because a node
-        // is always in its own list. So look at the lists of the other voters.
-        let own = &*self.base.network.own;
-        let voters = metrics.membership_config.voter_ids().filter_map(|id| others.values().find(|one| one.id == id));
-        let (listing, unlisting): (Vec<_>, Vec<_>) =
-            voters.partition(|one| one.members.iter().any(|member| member == own));
-        let is_listed = unlisting.len() <= listing.len();
-        let mut leaving: BTreeSet<Id> = others.values().filter(|one| one.is_leaving).map(|one| one.id).collect();
-        leaving.extend(self.is_leaving.load(Ordering::Acquire).then_some(self.base.id));
-        let addresses = self.addresses(metrics, &others).await;
-        let Some(change) = next_change(self.base.id, metrics, &Findings { addresses, silent, is_listed, leaving })
-        else {
-            return;
-        };
-        tracing::info!(?change, "changing the members of the Raft group");
-        let changing = self.raft().await;
-        match tokio::time::timeout(CHANGE_LIMIT, changing.change_membership(change, false)).await {
-            // The group may need another change. So let the task that maintains the group continue without a pause.
-            Ok(Ok(_)) => self.wake.notify_one(),
-            Ok(Err(fault)) => tracing::warn!(%fault, "can't change the members of the Raft group; trying again"),
-            Err(_) => tracing::warn!("changing the members of the Raft group takes long; trying again"),
-        }
-    }
-
-    /// Returns the current addresses of the members of this Raft group. `others` contains the states of all nodes that
-    /// can be reached, by address. Nodes that can't join the group are left out, and an error about them is logged
-    /// once.
-    async fn addresses(&self, metrics: &Metrics, others: &BTreeMap<String, GroupStatus>) -> BTreeMap<Id, String> {
-        let lineage = self.running.read().await.network.lineage.clone();
-        let nodes = metrics.membership_config.membership();
-        let mut addresses: BTreeMap<Id, String> = [(self.base.id, self.base.network.own.to_string())].into();
-        let mut rejected = BTreeSet::new();
-        for (address, one) in others {
-            if one.lineage != lineage {
-                if one.last.is_some() && !lineage.succeeds(&one.lineage) {
-                    rejected.insert(address.clone());
-                }
-                continue;
-            }
-            // If two nodes have the same id, one of them runs on a copy of the other's data folder. The original is the
-            // node at the address that the Raft group has stored for this id. The copy is rejected. This node always
-            // takes itself for the original.
-            let is_known_here = nodes.get_node(&one.id).is_some_and(|node| node.addr == *address);
-            let other = addresses.get(&one.id).cloned();
-            if other.is_none() || (is_known_here && one.id != self.base.id) {
-                addresses.insert(one.id, address.clone());
-                rejected.extend(other);
-            } else {
-                rejected.insert(address.clone());
-            }
-        }
-        let mut known = self.rejected.lock();
-        if !rejected.is_empty() && *known != rejected {
-            tracing::error!(
-                members = ?rejected,
-                "these nodes can't join the Raft group {GROUP}, because they belong to another group or their data folder is a \
-                 copy. To let such a node join, stop it and delete its folder {}; its persistent data are then replaced",
-                super::FOLDER
-            );
-        }
-        *known = rejected;
-        addresses
-    }
-
     /// Returns whether the node at the address `from` runs on a copy of another member's data folder. Both nodes then
     /// have the same number, `id`. To find out, this method asks whether the original member still answers at the
     /// address that the Raft group has stored for it.
@@ -272,61 +212,4 @@ impl Inner {
         let answer = network.ask(&node.addr, Some(id), super::Request::GroupStatus, limit).await;
         matches!(answer, Ok(super::Response::GroupStatus(_)))
     }
-}
-
-/// What the leader needs to know about the cluster to decide whether the Raft group has to change.
-struct Findings {
-    /// Current addresses of the members of the Raft group that can be reached, including the leader itself.
-    addresses: BTreeMap<Id, String>,
-    /// Addresses in the list of cluster members at which no node answers.
-    silent: BTreeSet<String>,
-    /// Whether at least half of the other voters have the leader in their member lists.
-    is_listed: bool,
-    /// Members that are about to stop. If the Raft group has only two members, the stopping one must lose its vote, so
-    /// that the other can continue.
-    leaving: BTreeSet<Id>,
-}
-
-/// Returns the next necessary change of the Raft group, or `None` if nothing has to change.
-///
-/// A voter that can't be reached may have got a new address and may still be starting there. The new address can be any
-/// address in the member list at which no node answers. So voters are only removed if more of them are missing than
-/// there are such addresses.
-fn next_change(own: Id, metrics: &Metrics, found: &Findings) -> Option<ChangeMembers<Id, BasicNode>> {
-    let Findings { addresses, silent, is_listed, leaving } = found;
-    let membership = metrics.membership_config.membership();
-    if let [_, .., last] = membership.get_joint_config().as_slice() {
-        // An earlier change of the voters isn't finished yet. Finish it first. It may have been started by the previous
-        // leader.
-        return Some(ChangeMembers::ReplaceAllVoters(last.clone()));
-    }
-    let voters: BTreeSet<Id> = membership.voter_ids().collect();
-    if !voters.contains(&own) {
-        // This node has removed itself from the group. It remains the leader only until that change is committed.
-        return None;
-    }
-    let missing = voters.iter().filter(|id| !addresses.contains_key(id)).count();
-    let is_at_silent = |id: &Id| membership.get_node(id).is_some_and(|node| silent.contains(&node.addr));
-    let stays = |id: &Id| {
-        if *id == own { *is_listed } else { addresses.contains_key(id) || missing <= silent.len() || is_at_silent(id) }
-    };
-    let last = metrics.last_log_index.unwrap_or(0);
-    let is_close = |id: &Id| {
-        let reached = metrics.replication.as_ref().and_then(|all| all.get(id).copied().flatten());
-        reached.is_some_and(|position| position.index + LAG >= last)
-    };
-    let ready = addresses.keys().filter(|id| !voters.contains(id) && !leaving.contains(id) && is_close(id)).copied();
-    let mut wanted: BTreeSet<Id> = voters.iter().copied().filter(stays).chain(ready).collect();
-    if wanted.len() == 2 {
-        // In a group of two, the remaining member can't continue unless the stopping one loses its vote.
-        wanted.retain(|id| !leaving.contains(id));
-    }
-    if wanted != voters && !wanted.is_empty() {
-        return Some(ChangeMembers::ReplaceAllVoters(wanted));
-    }
-    let known: BTreeMap<Id, BasicNode> = membership.nodes().map(|(id, node)| (*id, node.clone())).collect();
-    let mut nodes = known.clone();
-    nodes.retain(|id, _| voters.contains(id));
-    nodes.extend(addresses.iter().map(|(id, address)| (*id, BasicNode::new(address))));
-    (nodes != known).then_some(ChangeMembers::ReplaceAllNodes(nodes))
 }

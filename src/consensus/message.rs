@@ -103,8 +103,13 @@ pub(super) struct GroupStatus {
     pub(super) rows: u64,
     /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members.
     pub(super) members: Vec<String>,
-    /// Whether the sender of this status is about to stop. In a Raft group of two members, the stopping member first
-    /// loses its vote, so that the other one can continue alone. See [`step_aside`](super::Consensus::step_aside).
+    /// The addresses of all nodes that it takes for members, also unlisted ones. Releases before 0.6.0 send none.
+    #[serde(default)]
+    pub(super) peers: Vec<String>,
+    /// Whether it still waits for its first copy of the ephemeral instances.
+    #[serde(default)]
+    pub(super) lacks_instances: bool,
+    /// Whether the sender of this status is about to stop, see [`step_aside`](super::Consensus::step_aside).
     #[serde(rename = "leaves")]
     pub(super) is_leaving: bool,
     /// Whether the node is a working leader or hears one. It then supports no election.
@@ -118,6 +123,23 @@ pub(super) struct GroupStatus {
     pub(super) may_be_outdated: bool,
 }
 
+impl GroupStatus {
+    /// Whether the node takes the one at `address` for a member.
+    pub(super) fn talks_to(&self, address: &str) -> bool {
+        self.members.iter().chain(&self.peers).any(|member| member == address)
+    }
+}
+
+impl Response {
+    pub(super) fn encode(&self) -> Result<Bytes> {
+        serde_json::to_vec(self).map(Bytes::from).map_err(|fault| unencodable(&fault))
+    }
+}
+
+fn unencodable(fault: &serde_json::Error) -> Error {
+    Error::Refused(format!("can't encode a Raft message: {fault}"))
+}
+
 impl Envelope {
     /// Encodes the request as bytes for a message. Fails if the request can't be represented in JSON.
     pub(super) fn encode(mut self) -> Result<Bytes> {
@@ -125,8 +147,7 @@ impl Envelope {
             Request::Snapshot(chunk) => std::mem::take(&mut chunk.data),
             _ => Vec::new(),
         };
-        let head = serde_json::to_vec(&self)
-            .map_err(|fault| Error::Refused(format!("can't encode a Raft message: {fault}")))?;
+        let head = serde_json::to_vec(&self).map_err(|fault| unencodable(&fault))?;
         let mut bytes = Vec::with_capacity(4 + head.len() + tail.len());
         bytes.extend((head.len() as u32).to_be_bytes());
         bytes.extend(head);

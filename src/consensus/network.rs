@@ -99,7 +99,7 @@ impl Network {
     }
 
     /// Sends a request to the node at `to` and waits for the response. If `id` is given, only the node with this number
-    /// may answer, because another node may have taken over the address.
+    /// may answer, because another node may have taken over the address. Only members get requests.
     pub(super) async fn ask(
         &self,
         to: &str,
@@ -107,6 +107,9 @@ impl Network {
         request: Request,
         limit: Duration,
     ) -> Result<Response, Failure> {
+        if !self.members.knows(to) {
+            return Err(Failure::Refused);
+        }
         let (group, from, lineage) = (GROUP.to_owned(), self.own.to_string(), self.lineage.clone());
         let body = Envelope { group, from, id: self.id, to: id, lineage, request }.encode();
         let body = body.map_err(|error| Failure::Broken(error.message().to_owned()))?;

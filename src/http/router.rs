@@ -103,7 +103,7 @@ impl Router {
         let reply = match found {
             _ if conn.is_failing() => Reply::closed(ServerStatus::Starting.name(), None),
             Ok(route) => self.handle(route, (&head, began), body, &conn, &switches).await,
-            Err(reply) => reply,
+            Err(reply) => Box::pin(super::core::raft::tell_outsider(&self.app, &head)).await.unwrap_or(reply),
         };
         let reply = if reply.is_bare_refusal() && self.is_below_v3(&head) { reply.in_envelope() } else { reply };
         let mut response = reply.into_response(&head.method, &head.headers);

@@ -65,6 +65,12 @@ impl Member {
         Self { ip, port, state: State::Up, failures: 0, extend: Extend::default() }
     }
 
+    /// Creates the member that has this [`address`](Self::address).
+    pub(crate) fn at(address: &str) -> Option<Self> {
+        let (host, port) = address.rsplit_once(':')?;
+        Some(Self::new(host, port.parse().ok()?))
+    }
+
     /// Returns the address of the HTTP server as `ip:port`. The final dot of a name only matters to DNS.
     pub fn address(&self) -> String {
         format!("{}:{}", self.ip.trim_end_matches('.'), self.port)

@@ -28,17 +28,19 @@ use crate::store::RestoreReport;
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Finds the members of the cluster and this node's address among them. `port` is the port on which this node listens.
-/// If there is no other member, `config.standalone` is set, and the node runs alone until it is restarted.
+/// If neither its list nor its stored group has another member, `config.standalone` is set, and the node runs alone until
+/// it is restarted.
 ///
 /// # Errors
 /// [`Error::Setup`](crate::error::Error::Setup) when an address server is configured and returns no member list.
 pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<Members>> {
     lookup::ask_at_start(config).await?;
-    if config.members.is_empty() && config.named_by == NamedBy::File && config.store.durability != Durability::Off {
-        recall_members(config, port).await;
+    let mut found = address::find(config, port).await;
+    let mut stored = Vec::new();
+    if !found.has_peers(config) && config.named_by != NamedBy::Nobody && config.store.durability != Durability::Off {
+        (found, stored) = recall_members(config, port).await.unwrap_or((found, stored));
     }
-    let found = address::find(config, port).await;
-    config.standalone = config.standalone || !found.has_peers(config);
+    config.standalone = stored.is_empty() && (config.standalone || !found.has_peers(config));
     let (own, named) = (found.own, config.members.iter().map(member).collect::<Vec<Member>>());
     if !found.twins.is_empty() {
         let (own, twins, list) = (own.address(), found.twins.join(" and "), &config.named_by);
@@ -51,20 +53,23 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
         return Ok(Arc::new(Members::alone(own)));
     }
     warn_if_unlisted(&own, &named, &config.named_by);
-    Ok(Arc::new(Members::new(own, named, config.cluster.max_failures)))
+    let members = Members::new(own, named.iter().chain(&stored).cloned(), config.cluster.max_failures);
+    members.set_voters(stored.iter().map(Member::address).collect());
+    members.replace(named);
+    Ok(Arc::new(members))
 }
 
-/// Fills an empty list with the members of the stored Raft group. A copy of the folder at another address gets none, so
-/// that it leaves the cluster alone.
-async fn recall_members(config: &mut Config, port: u16) {
-    let Some((own, all)) = crate::consensus::stored_group(&config.data_dir) else { return };
-    config.members = settings::parse_members(all.join(",").as_bytes()).unwrap_or_default();
-    if config.members.len() > 1 && address::find(config, port).await.own.address() == own {
-        tracing::warn!("conf/cluster.conf names no members, so this node uses those that its data folder knows");
-        config.standalone = false;
-    } else {
-        config.members.clear();
-    }
+/// Returns this node and the members of its stored Raft group, if that has others. They also fill an empty list. A copy of
+/// the folder at another address gets none, so that it leaves the cluster alone.
+async fn recall_members(config: &mut Config, port: u16) -> Option<(address::Found, Vec<Member>)> {
+    let (own, all) = crate::consensus::stored_group(&config.data_dir)?;
+    let stored = settings::parse_members(all.join(",").as_bytes()).ok().filter(|stored| stored.len() > 1)?;
+    let members = if config.members.is_empty() { stored.clone() } else { config.members.clone() };
+    let recalled = Config { members, ..config.clone() };
+    let found = Some(address::find(&recalled, port).await).filter(|found| found.own.address() == own)?;
+    tracing::warn!("{} names no other member, so this node uses those that its data folder knows", config.named_by);
+    *config = recalled;
+    Some((found, stored.iter().map(member).collect()))
 }
 
 /// Returns a function that says whether this node owns a service. The owner is the member that checks the health of the

@@ -157,9 +157,7 @@ pub(super) fn meta_data(state: &GroupState) -> String {
 }
 
 fn raft_address(address: &str) -> String {
-    let Some((host, port)) = address.rsplit_once(':') else { return address.to_owned() };
-    let member = Member::new(host, port.parse().unwrap_or_default());
-    format!("{}:{}", member.ip, member.raft_port())
+    Member::at(address).map_or_else(|| address.to_owned(), |member| format!("{}:{}", member.ip, member.raft_port()))
 }
 
 #[cfg(test)]

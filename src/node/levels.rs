@@ -1,4 +1,4 @@
-//! Remembers across restarts which format level each member has reported.
+//! Remembers across restarts which members have joined the Raft group, and which format level each has reported.
 //!
 //! Without this, a node that starts while a member is down would take that member for an old release, and would stop
 //! using the newer levels until it is back. The file is only a hint: a report replaces it, and it may be lost.
@@ -26,7 +26,7 @@ pub(super) fn restore(data_dir: PathBuf, members: Arc<Members>) -> impl Future<O
     async move {
         loop {
             tokio::time::sleep(PAUSE).await;
-            let levels = members.newer_levels();
+            let levels = members.joined_levels();
             if levels == stored {
                 continue;
             }

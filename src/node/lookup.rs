@@ -15,6 +15,7 @@ use crate::cluster::members::Members;
 use crate::consensus::Consensus;
 use crate::error::{Error, Result};
 use crate::model::member::Member;
+use crate::os::task::spawn_blocking;
 use crate::settings::{self, Config, Lookup, NamedBy};
 
 /// The result of reading the list of cluster members, either from the file `cluster.conf` or from the address server
@@ -68,7 +69,7 @@ pub(super) fn warn_if_alone(own: &Member, named: &[Member], by: &NamedBy) {
 
 /// Logs the addresses of all members in the same words as Nacos does.
 pub(super) fn log_members(members: &Members) {
-    let all: Vec<String> = members.all().iter().map(Member::address).collect();
+    let all: Vec<String> = members.listed().iter().map(Member::address).collect();
     tracing::info!(target: "nacre::cluster", "[serverlist] updated to : [{}]", all.join(", "));
 }
 
@@ -97,6 +98,18 @@ impl MemberLookup {
             None => mpsc::channel(1).1,
         };
         Self { lists, latest: tokio::sync::watch::Sender::new(config.members.clone()), source, members, group }
+    }
+
+    /// Returns a last look at `cluster.conf`, because a script may edit the file and stop the node in the same moment.
+    pub(super) fn last_look(&self, config: &Config) -> impl Future<Output = ()> + use<> {
+        let path = (config.named_by == NamedBy::File).then(|| config.conf_dir().join("cluster.conf"));
+        let members = self.members.clone();
+        async move {
+            let list = spawn_blocking(move || settings::read_members(&path?).ok()?).await.ok().flatten();
+            if let Some(list) = list.filter(|list| !list.is_empty() && !members.is_alone()) {
+                members.replace(list.iter().map(member));
+            }
+        }
     }
 
     /// Changes the source of the member list to `to`, which is the file `cluster.conf` or an address server. Applies
@@ -165,12 +178,15 @@ impl MemberLookup {
         self.apply_members(config);
     }
 
-    /// Makes the members in `config` the current members of the cluster.
+    /// Makes the members in `config` this node's list.
     pub(super) fn apply_members(&self, config: &Config) {
         let named: Vec<Member> = config.members.iter().map(member).collect();
-        warn_if_unlisted(&self.members.own(), &named, &config.named_by);
-        self.members.replace(named);
+        self.members.replace(named.clone());
         self.latest.send_replace(config.members.clone());
+        if let Some(refusal) = self.members.refusal() {
+            return tracing::warn!(target: "nacre::cluster", "the members are unchanged, because {refusal}");
+        }
+        warn_if_unlisted(&self.members.own(), &named, &config.named_by);
         if let Some(group) = &self.group {
             group.members_changed();
         }

@@ -108,6 +108,7 @@ impl Parts {
             GrpcServer::start(grpc_server.clone(), &app, grpc::waits(&config), entrances)
         });
         let router = Arc::new(Router::new(app.clone(), server.limits().max_connections));
+        let read_list = member_lookup.last_look(&config);
         let (reloads, requests) = mpsc::channel(1);
         let reload = Reload { config, app: app.clone(), server: server.clone(), grpc_server, member_lookup, switches };
         let reloading = tokio::spawn(erased(reload.run(requests)));
@@ -119,6 +120,7 @@ impl Parts {
                 grpc.stop().await;
             }
             if let Some(group) = group {
+                read_list.await;
                 group.step_aside().await;
             }
             reloading.abort();

@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::cluster::links::Link;
+use crate::consensus::DISMISSED;
 
 /// How long the committer may stand still, and how long most members may be out of touch, in ms.
 const PATIENCE_MS: u64 = 5_000;
@@ -24,6 +25,7 @@ pub(crate) enum Trouble {
     RaftLog(Arc<str>),
     Stalled,
     Behind,
+    Dismissed,
     Refused,
     Foreign,
     CutOff,
@@ -38,6 +40,7 @@ impl fmt::Display for Trouble {
             Self::RaftLog(reason) => return write!(f, "the Raft log can't be written: {reason}"),
             Self::Stalled => "changes make no progress; the disk may hang",
             Self::Behind => "this member is behind the others in the Raft log",
+            Self::Dismissed => DISMISSED,
             Self::Refused => "the other members refuse this one; check their member lists, DNS and the server identity",
             Self::Foreign => "most listed members are of another cluster than this data folder; check it, and DNS",
             Self::CutOff => "most members don't answer this one",
@@ -66,8 +69,10 @@ pub(super) struct Signs {
     pub(super) turns: u64,
     /// The last applied entry of the Raft log. `None` without Raft.
     pub(super) applied: Option<u64>,
-    /// The link to each peer, if it has been tried. A peer behind a detour counts as absent, because neither has data
-    /// that this member misses.
+    /// Whether the cluster has gone on without this node.
+    pub(super) is_dismissed: bool,
+    /// The link to each peer that counts, if it has been tried. A peer behind a detour counts as absent, because neither
+    /// has data that this member misses.
     pub(super) links: Vec<Option<Link>>,
 }
 
@@ -108,7 +113,7 @@ impl Signs {
                 || (*link == Link::Foreign { is_ready: true } && self.is_among_strangers())
                 || link.pulse().is_some_and(|pulse| pulse.trouble.is_none())
         };
-        self.links.iter().flatten().any(is_fit)
+        self.is_dismissed || self.links.iter().flatten().any(is_fit)
     }
 }
 
@@ -167,7 +172,9 @@ impl Judge {
             self.cut_off_ms = Some(now_ms);
         }
 
-        if let Some(reason) = &signs.failure {
+        if signs.is_dismissed {
+            Some(Trouble::Dismissed)
+        } else if let Some(reason) = &signs.failure {
             Some(Trouble::Store(reason.clone()))
         } else if let Some(reason) = &signs.log_failure {
             Some(Trouble::RaftLog(reason.clone()))
@@ -210,6 +217,7 @@ mod tests {
                 log_failure: None,
                 turns: second,
                 applied: Some(second),
+                is_dismissed: false,
                 links,
             };
             change(second, &mut signs);

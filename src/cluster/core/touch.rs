@@ -46,7 +46,12 @@ fn cut(peers: &[Touch], now_ms: u64) -> Option<Cut> {
 
 impl Core {
     pub(super) fn check_touch(&self) {
-        let peers: Vec<_> = self.peers.values().map(|peer| peer.touch).collect();
+        let peers: Vec<_> = self
+            .members
+            .counted()
+            .iter()
+            .filter_map(|member| Some(self.peers.get(&*member.address())?.touch))
+            .collect();
         if let Some(cut) = cut(&peers, self.ticked_ms) {
             self.registry.hearing().note_cut(cut);
         }

@@ -2,7 +2,7 @@
 //!
 //! The *identity* of a cluster is the random number of its first Raft group. It is stored with the Raft log, so no backup
 //! has it. Every request between members names it. A member that has no log yet has none, and neither has one of release
-//! 0.2.0. Those only deal with the members in their lists, and only these with them.
+//! 0.2.0. Whatever the identities are, a node only deals with the nodes that it takes for members.
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 
@@ -21,6 +21,8 @@ pub(crate) enum Rebuff {
     Foreign,
     /// The sender names no cluster, and is not in this node's list.
     Unlisted,
+    /// The sender has the data of this cluster, but is no member. It only learns the state of the Raft group.
+    Outsider,
 }
 
 /// Returns the value of the [`HEADER`] for this node.
@@ -37,11 +39,14 @@ pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Resul
         return Ok(());
     }
     let theirs = headers.get(HEADER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
-    let is_listed = || source.to_str().is_ok_and(|source| members.state(source).is_some());
-    if members.identity().zip(theirs).map_or_else(is_listed, |(own, theirs)| own == theirs) {
-        return Ok(());
+    let is_member = source.to_str().is_ok_and(|source| members.state(source).is_some());
+    match (members.identity(), theirs) {
+        (Some(own), Some(theirs)) if own != theirs => Err(Rebuff::Foreign),
+        _ if is_member => Ok(()),
+        (Some(_), Some(_)) => Err(Rebuff::Outsider),
+        (None, Some(_)) => Err(Rebuff::Foreign),
+        (_, None) => Err(Rebuff::Unlisted),
     }
-    Err(if theirs.is_some() { Rebuff::Foreign } else { Rebuff::Unlisted })
 }
 
 #[cfg(test)]
@@ -50,10 +55,11 @@ mod tests {
     use crate::model::member::Member;
 
     #[test]
-    fn the_identities_decide_and_without_them_the_list() {
+    fn a_sender_must_be_a_member_and_of_no_other_cluster() {
         let members = Members::new(Member::new("own", 1), [Member::new("listed", 1)], 3);
         for (own, theirs, source, expected) in [
-            (Some(7), Some("7"), "other:1", Ok(())),
+            (Some(7), Some("7"), "listed:1", Ok(())),
+            (Some(7), Some("7"), "other:1", Err(Rebuff::Outsider)),
             (Some(7), Some("8"), "listed:1", Err(Rebuff::Foreign)),
             (Some(7), Some("none"), "listed:1", Ok(())),
             (Some(7), Some("none"), "other:1", Err(Rebuff::Unlisted)),

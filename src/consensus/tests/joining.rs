@@ -105,3 +105,56 @@ async fn a_removed_node_does_not_disturb_the_group() {
     assert_eq!((world.led(&rest, &rest).await, world.state(leader).term), (leader, term), "{:?}", world.state(removed));
     assert_eq!(world.run(rest[0], register(1)).await, Ok(Outcome::Done));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_is_replaced_stays_until_its_successor_has_the_data() {
+    let mut world = World::with_real_limits();
+    let leader = world.start_group(&ALL).await;
+    let rest = without(&ALL, leader);
+    let new = [rest[0], rest[1], 4];
+    world.list_on(&rest, &new);
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    assert_eq!(world.led(&ALL, &ALL).await, leader);
+    world.run(leader, register(1)).await.unwrap();
+    // Neither does the leader list its successor, nor the successor the leader.
+    world.start(4, &new).await;
+    world.settle(&new).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_members_found_no_second_group_after_a_repair() {
+    let mut world = World::with_real_limits().with_group().await;
+    world.kill_all();
+    world.let_go_on_alone(1);
+    world.start_all(&[2, 3], &ALL, 0).await;
+    world.led(&[2, 3], &ALL).await;
+    world.run(2, register(90)).await.unwrap();
+    world.start(1, &[1]).await;
+    world.write_soon(1).await;
+    world.until("both know", |world| [2, 3].iter().all(|node| world.group(*node).is_dismissed())).await;
+    // They still know it when the repaired node is out of reach at their next start.
+    world.kill_all();
+    world.start_all(&[2, 3], &ALL, 0).await;
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    for node in [2, 3] {
+        assert!(!world.write(node).await && world.group(node).obstacle() == Some(DISMISSED));
+        assert_eq!(world.ports(node), [90].into());
+    }
+    world.start(1, &[1, 2]).await;
+    world.settle(&[1, 2]).await;
+    assert_eq!([2, 3].map(|node| world.group(node).is_dismissed()), [false, true]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removed_node_that_goes_on_alone_replaces_no_data() {
+    let mut world = World::with_real_limits().with_group().await;
+    world.list(&[1, 2]);
+    world.until("it knows of its removal", |world| world.group(3).is_dismissed()).await;
+    world.write_soon(1).await;
+    world.kill(3);
+    world.let_go_on_alone(3);
+    world.start(3, &ALL).await;
+    world.list(&ALL);
+    tokio::time::sleep(Duration::from_secs(20)).await;
+    world.settle(&[1, 2]).await;
+}

@@ -200,18 +200,20 @@ impl World {
         (self.tune)(options)
     }
 
+    /// Returns the entries of a list, as if each node had reported itself.
+    fn members(&self, listed: &[usize]) -> Vec<Member> {
+        let mut members: Vec<_> = listed.iter().map(|node| member(self.place(*node))).collect();
+        members.iter_mut().for_each(|member| member.extend.others.push((FORMAT_LEVEL.to_owned(), KNOWN.to_string())));
+        members
+    }
+
     /// Starts a node with this member list. A new node gets an empty disk.
     pub(super) async fn start(&mut self, node: usize, listed: &[usize]) {
         if self.is_new(node) {
             self.wipe(node);
         }
         let (address, options) = (self.address(node), self.options());
-        let listed = listed.iter().map(|other| {
-            let mut member = member(self.place(*other));
-            member.extend.others.push((FORMAT_LEVEL.to_owned(), KNOWN.to_string()));
-            member
-        });
-        let members = Arc::new(Members::new(member(self.place(node)), listed, 3));
+        let members = Arc::new(Members::new(member(self.place(node)), self.members(listed), 3));
         let wire = Arc::new(Wire(self.wires.clone(), address.clone()));
         let disk = self.disks.get_mut(&node).unwrap();
         let direct = Direct { registry: disk.registry.clone(), ..Direct::default() };
@@ -312,7 +314,7 @@ impl World {
     /// Gives only `nodes` a new member list.
     pub(super) fn list_on(&self, nodes: &[usize], listed: &[usize]) {
         for process in nodes.iter().map(|node| &self.running[node]) {
-            process.members.replace(listed.iter().map(|other| member(self.place(*other))));
+            process.members.replace(self.members(listed));
             process.group.iter().for_each(Consensus::members_changed);
         }
     }

@@ -147,6 +147,34 @@ async fn reshape(world: &mut World, nodes: &[usize]) -> Vec<usize> {
     new
 }
 
+/// Like [`reshape`], but an operator writes the list and starts the new nodes in any order, and with pauses.
+async fn edit_one_by_one(world: &mut World, nodes: &[usize]) -> Vec<usize> {
+    let mut new = some(world, &[1, 2, 3, 4, 5], 4);
+    if !new.iter().any(|node| nodes.contains(node)) {
+        new.push(nodes[0]);
+    }
+    let mut order: Vec<usize> = (1..=5).filter(|node| nodes.contains(node) || new.contains(node)).collect();
+    world.dice.shuffle(&mut order);
+    for node in order {
+        if nodes.contains(&node) {
+            world.list_on(&[node], &new);
+        } else {
+            if world.dice.bool() {
+                world.wipe(node);
+            }
+            world.start(node, &new).await;
+        }
+        world.pause(20_000).await;
+        world.write_soon(*new.iter().find(|node| nodes.contains(node)).unwrap()).await;
+    }
+    world.settle(&new).await;
+    for node in nodes.iter().filter(|node| !new.contains(node)) {
+        world.until("it knows of its removal", |world| world.group(*node).is_dismissed()).await;
+        world.kill(*node);
+    }
+    new
+}
+
 /// Lets one node continue alone after the majority is lost. The lost nodes come back later, some of them with empty
 /// disks.
 async fn lose_majority(world: &mut World, nodes: &[usize]) {
@@ -235,6 +263,16 @@ fn a_group_shrinks_and_grows_and_moves() {
         for _ in 0..4 {
             nodes = reshape(&mut world, &nodes).await;
             restart(&mut world, &nodes).await;
+        }
+    });
+}
+
+#[test]
+fn the_lists_can_be_edited_in_any_order() {
+    tell(|mut world| async move {
+        let mut nodes = founded(&mut world, 3).await;
+        for _ in 0..3 {
+            nodes = edit_one_by_one(&mut world, &nodes).await;
         }
     });
 }

@@ -84,6 +84,10 @@ const NODE: Table = &[
         "most listed members are of another cluster than this data folder; check it, and DNS",
         "多数节点与此数据目录不属于同一集群，请检查数据目录和 DNS",
     ),
+    (
+        "the cluster has gone on without this node; add it to the members' lists, or stop it",
+        "集群已不再包含此节点，请将其加入各节点的列表，或停止此节点",
+    ),
     ("most members don't answer this one", "多数节点没有响应此节点"),
     ("the other members can't reach this one", "其他节点无法访问此节点"),
     ("this member is not in touch with the others yet", "此节点尚未与其他节点取得联系"),

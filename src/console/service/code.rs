@@ -216,7 +216,7 @@ impl<'a> Target<'a> {
     fn of(view: &'a View, service: &'a Service) -> Self {
         let (app, key) = (&view.app, service.key());
         let servers = match app.is_member() {
-            true => app.members.all().iter().map(|member| member.address()).collect(),
+            true => app.members.listed().iter().map(|member| member.address()).collect(),
             false => vec![view.host.clone()],
         };
         let (namespace, group, name) = (&*key.namespace, key.group(), key.plain_name());

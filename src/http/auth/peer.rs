@@ -107,7 +107,7 @@ impl Auth {
 pub(crate) fn refuse_foreigner(app: &App, path: &str, headers: &HeaderMap) -> Option<Reply> {
     let reply = match identity::check(&app.members, path, headers).err()? {
         Rebuff::Foreign => Reply::of_another_cluster(),
-        Rebuff::Unlisted => {
+        Rebuff::Unlisted | Rebuff::Outsider => {
             Reply::forbidden("only servers of this cluster may do this: the sender is not listed", path)
         }
     };

@@ -19,7 +19,7 @@ use crate::wire::{json, member, wrapped};
 /// Appends a JSON array of members to `out`, in the order of their addresses. `keep` selects the members. An entry has
 /// no version until that member has reported its version to this node.
 pub(in crate::http) fn write_members(call: &Call<'_>, keep: impl Fn(&Member) -> bool, out: &mut Vec<u8>) {
-    let (own, all) = (call.app.members.own().address(), call.app.members.all());
+    let (own, all) = (call.app.members.own().address(), call.app.members.listed());
     out.push(b'[');
     json::separated(all.iter().filter(|one| keep(one)), out, |one, out| {
         member::write(one, (one.address() == own).then_some(NACOS_VERSION), out);
@@ -50,7 +50,7 @@ pub fn nodes(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET simple/nodes`: answers with the addresses of the members that are up.
 pub fn simple_nodes(call: &Call<'_>) -> Result<Step> {
-    let all = call.app.members.all();
+    let all = call.app.members.listed();
     let up = all.iter().filter(|one| one.state == State::Up);
     let mut out = b"[".to_vec();
     json::separated(up, &mut out, |one, out| json::string(&one.address(), out));

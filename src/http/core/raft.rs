@@ -2,8 +2,10 @@
 //! messages.
 
 use bytes::Bytes;
+use hyper::http::request::Parts;
 
-use crate::api::age;
+use crate::api::{App, age};
+use crate::cluster::peer::identity::{self, Rebuff};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -16,4 +18,13 @@ pub fn ask(call: &Call<'_>) -> Result<Step> {
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     let is_old = move || age::is_old(&app, &admitted);
     Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_aging(&body, is_old).await?))) })))
+}
+
+/// Answers any Raft message of a former member with the state of the group, in place of a refusal. That node can't
+/// learn in another way that it has been removed, or that an operator has repaired the cluster without it.
+pub(in crate::http) async fn tell_outsider(app: &App, head: &Parts) -> Option<Reply> {
+    let path = head.uri.path();
+    let is_meant =
+        path.ends_with("/v1/core/raft") && identity::check(&app.members, path, &head.headers) == Err(Rebuff::Outsider);
+    app.consensus.as_ref().filter(|_| is_meant)?.status_message().await.ok().map(Reply::json)
 }

@@ -8,7 +8,7 @@ use super::PROPERTIES;
 use crate::cluster::trio::{Trio, serves};
 use crate::program::{execute, nacre};
 use crate::requests::{Requests, instance_target};
-use crate::server::Server;
+use crate::server::{Server, name_members};
 use crate::wait::{require, wait_for_condition, wait_for_part, wait_until};
 
 const SERVICE: &str = "lost-majority";
@@ -95,4 +95,31 @@ fn an_operator_can_let_the_last_of_three_nodes_continue_alone() {
         wait_for_listed(server, &["10.7.0.1", "10.7.0.2", "10.7.0.3", "10.7.0.4"]);
     }
     trio.servers[2].wait_for_output("let another member go on alone while this node was away");
+}
+
+#[test]
+fn members_that_a_repaired_node_does_not_list_stay_unready_and_keep_their_data() {
+    let mut trio = Trio::start(PROPERTIES);
+    let addresses = trio.addresses();
+    addresses[0].register(SERVICE, "10.7.0.1", 80, "ephemeral=false");
+    addresses.iter().for_each(|server| wait_for_listed(*server, &["10.7.0.1"]));
+    trio.kill9(&[0, 1, 2]);
+    go_on_alone(&trio, 0);
+    name_members(&trio.servers[0], &addresses[..1]);
+    trio.servers[0].restart();
+    addresses[0].wait_for_status(LIMIT, "POST", &instance_target(SERVICE, "10.7.0.2", 80, "ephemeral=false"), 200);
+    for round in 0..2 {
+        trio.servers[1..].iter_mut().for_each(Server::restart_without_peers);
+        for lost in &addresses[1..] {
+            wait_for_part(LIMIT, "has gone on without this node", || lost.fetch("/v1/console/health/readiness").text());
+            assert_ne!(lost.ask("POST", "/v1/cs/configs?dataId=a&group=g&content=c").status, 200, "in round {round}");
+        }
+        // In the second round, the repaired node is down.
+        trio.kill9(&[0, 1, 2]);
+    }
+    let export = execute(nacre().args(["store", "export", "--home"]).arg(trio.servers[1].home())).printed();
+    assert!(export.contains("10.7.0.1"), "{export}");
+    name_members(&trio.servers[0], &addresses);
+    trio.start_again(&[0, 1, 2]);
+    addresses.iter().for_each(|server| wait_for_listed(*server, &["10.7.0.1", "10.7.0.2"]));
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::PROPERTIES;
 use crate::cluster::trio::{Trio, group_of};
 use crate::requests::{Requests, instance_target};
-use crate::server::name_members;
-use crate::wait::wait_until;
+use crate::server::{free_port, name_members};
+use crate::wait::{wait_for_part, wait_until};
 
 const SERVICE: &str = "reshaped";
 const LIMIT: Duration = Duration::from_secs(30);
@@ -125,6 +125,61 @@ fn a_cluster_shrinks_to_one_node_and_grows_again() {
     cluster.name_in_all(&[0, 1, 2]);
     cluster.trio.start_again(&[0, 1, 2]);
     cluster.end_as_three();
+}
+
+#[test]
+fn nodes_that_stop_right_after_the_edit_leave_the_majority_behind() {
+    let mut cluster = ChangingCluster::begin();
+    let successors = [(); 2].map(|()| SocketAddr::from(([127, 0, 0, 1], free_port())));
+    let list = [&cluster.trio.addresses()[..1], &successors].concat();
+    cluster.trio.servers.iter().for_each(|server| name_members(server, &list));
+    cluster.trio.servers[1].signal("TERM");
+    cluster.stop(&[2]);
+    assert!(cluster.trio.servers[1].wait_end(LIMIT).success());
+    cluster.write(&[0]);
+    cluster.check(&[0]);
+    // The successors have never run, so they hold back no format level.
+    let gray = cluster.trio.servers[0].ask("POST", "/v1/cs/configs?dataId=a&group=g&content=c&tag=t");
+    assert_eq!(gray.text(), "true");
+}
+
+#[test]
+fn a_list_without_a_voter_is_refused() {
+    let mut cluster = ChangingCluster::begin();
+    for server in &cluster.trio.servers {
+        name_members(server, &[([127, 0, 0, 1], free_port()).into()]);
+        server.wait_for_output("the new list names none of the members that have the data");
+    }
+    let settled = cluster.trio.servers[0].fetch("/v1/core/cluster/settled").text();
+    assert!(settled.contains("keep one of them"), "{settled}");
+    cluster.write(&[0, 1, 2]);
+    cluster.name_in_all(&[0, 1, 2]);
+    cluster.end_as_three();
+}
+
+#[test]
+fn a_removed_node_serves_no_clients_until_it_is_listed_again() {
+    let mut cluster = ChangingCluster::begin();
+    cluster.become_group_of(&[0, 1]);
+    let removed = cluster.trio.addresses()[2];
+    let readiness = || removed.fetch("/v1/console/health/readiness?lastResort=true").text();
+    wait_for_part(LIMIT, "the cluster has gone on without this node", readiness);
+    assert_eq!(removed.ask("POST", &instance_target(SERVICE, "10.8.9.9", 80, "")).status, 503);
+    assert_eq!(removed.fetch("/v1/cs/configs?dataId=a&group=g").status, 503);
+    cluster.write(&[0]);
+    cluster.name_in_all(&[0, 1, 2]);
+    cluster.end_as_three();
+}
+
+#[test]
+fn a_member_that_starts_with_a_list_of_itself_stays_in_its_group() {
+    let mut cluster = ChangingCluster::begin();
+    cluster.stop(&[0]);
+    name_members(&cluster.trio.servers[0], &cluster.trio.addresses()[..1]);
+    cluster.write(&[1]);
+    cluster.trio.servers[0].restart();
+    cluster.write(&[0]);
+    cluster.check(&[0, 1, 2]);
 }
 
 #[test]

@@ -1,0 +1,63 @@
+//! Notices that the cluster has gone on without this node, which is then *dismissed*.
+//!
+//! Either the group has removed the node, or an operator has replaced the group with a successor. Nobody sends such a node
+//! anything, so it finds out from the answers to its own questions. It then serves no clients until it hears a leader
+//! again, and keeps its data. The finding is stored, because the nodes of a replaced group could otherwise elect a
+//! leader at their next start.
+
+use std::collections::BTreeMap;
+
+use super::group::Lineage;
+use super::message::GroupStatus;
+use super::{Consensus, Inner};
+
+pub(crate) const DISMISSED: &str =
+    "the cluster has gone on without this node; add it to the members' lists, or stop it";
+
+impl Consensus {
+    /// Whether the cluster has gone on without this node. A node that runs alone only serves to look into its data.
+    pub(crate) fn is_dismissed(&self) -> bool {
+        self.inner.dismissed_by.lock().is_some() && !self.inner.members.is_single
+    }
+}
+
+impl Inner {
+    /// Whether this node knows that the group `lineage` has a successor.
+    pub(super) fn is_succeeded(&self, lineage: &Lineage) -> bool {
+        self.dismissed_by.lock().as_ref().is_some_and(|group| group.succeeds(lineage))
+    }
+
+    /// Learns from the members that follow a leader, while this node hears none. It talks to their peers too,
+    /// because the leader may be missing from its own list.
+    pub(super) async fn learn_from(&self, others: &BTreeMap<String, GroupStatus>) {
+        let own = self.group_status().await;
+        let led = others.values().filter(|other| other.is_led && other.lineage == own.lineage && other.last.is_some());
+        let (friends, strangers): (Vec<_>, Vec<_>) = led.partition(|other| other.talks_to(&self.base.network.own));
+        if own.last.is_some() && !strangers.is_empty() && !self.is_succeeded(&own.lineage) {
+            self.set_dismissal(Some(own.lineage)).await;
+        }
+        if !friends.is_empty() {
+            self.members.set_guests(friends.into_iter().flat_map(|friend| friend.peers.clone()).collect());
+        }
+    }
+
+    /// Notes that this node hears a leader of its group.
+    pub(super) async fn end_dismissal(&self) {
+        let lineage = self.running.read().await.network.lineage.clone();
+        if !self.is_succeeded(&lineage) {
+            self.set_dismissal(None).await;
+        }
+    }
+
+    /// Notes which group has gone on without this node. Returns whether that is news.
+    pub(super) async fn set_dismissal(&self, by: Option<Lineage>) -> bool {
+        if std::mem::replace(&mut *self.dismissed_by.lock(), by.clone()) == by {
+            return false;
+        }
+        let log = self.running.read().await.log.clone();
+        if let Err(fault) = log.store_dismissal(by.as_ref()).await {
+            tracing::warn!(%fault, "can't store whether this node belongs to its Raft group");
+        }
+        true
+    }
+}
