@@ -30,6 +30,8 @@ mod harness {
 }
 #[path = "robustness/case.rs"]
 mod case;
+#[path = "robustness/edits.rs"]
+mod edits;
 #[path = "robustness/episodes.rs"]
 mod episodes;
 #[path = "robustness/firewall.rs"]
@@ -50,6 +52,8 @@ mod readers;
 mod records;
 #[path = "robustness/rehearsals.rs"]
 mod rehearsals;
+#[path = "robustness/roster.rs"]
+mod roster;
 #[path = "robustness/run.rs"]
 mod run;
 #[path = "robustness/schedule.rs"]

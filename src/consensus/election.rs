@@ -135,7 +135,8 @@ impl Running {
         let limit = Duration::from_millis(options.election_ms.1 * 2);
         metrics.current_leader = match *self.contact.heard.lock() {
             Some((vote, at)) if vote >= metrics.vote => vote.leader_id.voted_for().filter(|_| at.elapsed() <= limit),
-            _ => metrics.current_leader.filter(|leader| *leader == metrics.id),
+            // A leader that has removed itself from the group goes on naming itself.
+            _ => metrics.current_leader.filter(|leader| *leader == metrics.id && metrics.state == ServerState::Leader),
         };
         metrics
     }

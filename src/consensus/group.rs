@@ -123,7 +123,7 @@ impl Inner {
             // with log entries is in a group already, so it doesn't have to count its rows.
             rows: if last.is_some() { 0 } else { self.base.registry.agreed_rows().len() as u64 },
             members: self.listed(),
-            peers: self.members.all().iter().map(Member::address).collect(),
+            peers: self.members.all().iter().filter(|one| !one.is_nacos()).map(Member::address).collect(),
             lacks_instances: self.members.lacks_instances.load(Ordering::Acquire),
             is_led,
             may_be_outdated: !self.caught_up.load(Ordering::Acquire),

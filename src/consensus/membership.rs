@@ -9,8 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::ServerState;
-
 use super::group::{ASK_LIMIT, has_vote};
 use super::message::{GroupStatus, Request};
 use super::types::{Id, Metrics};
@@ -52,7 +50,7 @@ pub(super) async fn run(consensus: Consensus) {
             led_by = Some(metrics.current_leader);
             log_leader(&metrics);
         }
-        let leads = metrics.state == ServerState::Leader && metrics.current_leader == Some(metrics.id);
+        let leads = metrics.current_leader == Some(metrics.id);
         if metrics.current_leader.is_some() {
             inner.end_dismissal().await;
         }

@@ -103,7 +103,7 @@ pub(super) struct GroupStatus {
     pub(super) rows: u64,
     /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members.
     pub(super) members: Vec<String>,
-    /// The addresses of all nodes that it takes for members, also unlisted ones. Releases before 0.6.0 send none.
+    /// The addresses of all nacre nodes that it takes for members, also unlisted ones. Releases before 0.6.0 send none.
     #[serde(default)]
     pub(super) peers: Vec<String>,
     /// Whether it still waits for its first copy of the ephemeral instances.

@@ -3,8 +3,8 @@
 //! The leader's list decides. Since a node counts as listed by itself, the leader only leaves if most other voters don't
 //! list it, and one of their lists decides then.
 //!
-//! A listed node gets a vote when it has the data. For each one that is still awaited, one unlisted voter stays. That
-//! may also be the awaited node itself, which is starting at a new address.
+//! A listed node gets a vote when it has the data. For each one that is still awaited, one unlisted voter stays. A silent
+//! voter only stays for a silent address, because it may be starting there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -160,33 +160,36 @@ fn next_change(own: Id, group: &Group, found: &Findings) -> Option<ChangeMembers
         // This node has removed itself from the group. It remains the leader only until that change is committed.
         return None;
     }
+    let wanted = wanted_voters(own, group, found);
+    if wanted != voters {
+        return Some(ChangeMembers::ReplaceAllVoters(wanted));
+    }
     let known: BTreeMap<Id, BasicNode> = group.nodes().map(|(id, node)| (*id, node.clone())).collect();
     let mut nodes = known.clone();
     nodes.retain(|id, _| voters.contains(id));
     let answering =
         found.addresses.iter().filter(|(id, address)| voters.contains(id) || found.asked.contains(*address));
     nodes.extend(answering.map(|(id, address)| (*id, BasicNode::new(address))));
-    if nodes != known {
-        return Some(ChangeMembers::ReplaceAllNodes(nodes));
-    }
-    let wanted = wanted_voters(own, group, found);
-    (wanted != voters).then_some(ChangeMembers::ReplaceAllVoters(wanted))
+    (nodes != known).then_some(ChangeMembers::ReplaceAllNodes(nodes))
 }
 
-/// Returns the voters that the group should have now. It has the current address of every node that answers.
+/// Returns the voters that the group should have now.
 fn wanted_voters(own: Id, group: &Group, found: &Findings) -> BTreeSet<Id> {
     let Findings { asked, addresses, having_data, leaving } = found;
     let voters: BTreeSet<Id> = group.voter_ids().collect();
-    let has_place = |id: &Id, address: &String| {
-        // Another node may have taken the address of one that has lost its disk.
-        asked.contains(address) && (addresses.contains_key(id) || addresses.values().all(|taken| taken != address))
-    };
+    let is_silent = |address: &String| addresses.values().all(|taken| taken != address);
     let may_vote = |id: &Id| voters.contains(id) || (having_data.contains(id) && !leaving.contains(id));
-    let listed = group.nodes().filter(|(id, node)| has_place(id, &node.addr) && may_vote(id));
-    let mut wanted: BTreeSet<Id> = listed.map(|(id, _)| *id).collect();
-    let mut unlisted: Vec<Id> = voters.difference(&wanted).filter(|id| !leaving.contains(id)).copied().collect();
+    let mut awaited = asked.clone();
+    let mut wanted = BTreeSet::new();
+    for (id, node) in group.nodes().filter(|(id, _)| may_vote(id)) {
+        // Another node may have taken the address of one that has lost its disk.
+        let address = addresses.get(id).or(Some(&node.addr).filter(|stored| is_silent(stored)));
+        wanted.extend(address.is_some_and(|address| awaited.remove(address)).then_some(*id));
+    }
+    let is_of_use = |id: &&Id| !leaving.contains(id) && (addresses.contains_key(id) || awaited.iter().any(is_silent));
+    let mut unlisted: Vec<Id> = voters.difference(&wanted).filter(is_of_use).copied().collect();
     unlisted.sort_by_key(|id| (!addresses.contains_key(id), *id != own));
-    unlisted.truncate(asked.len().saturating_sub(wanted.len()));
+    unlisted.truncate(awaited.len());
     wanted.extend(unlisted);
     if wanted.len() == 2 {
         // In a group of two, the remaining member can't continue unless the stopping one loses its vote.

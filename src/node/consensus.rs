@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::result::Result;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -69,7 +70,11 @@ pub(super) async fn start(
 /// Waits for `wait_ms` milliseconds and then lets the node accept clients, even if it hasn't received the latest data
 /// of the Raft group yet. When the majority of the members is down, a node can't receive them, but it can still serve
 /// ephemeral instances.
-pub(super) async fn serve_after(group: Consensus, wait_ms: u64) {
+pub(super) async fn serve_after(group: Consensus, members: Arc<Members>, wait_ms: u64) {
+    // A new node may wait long until a member lists it, and only then learns that there is a group.
+    while members.lacks_instances.load(Ordering::Acquire) {
+        tokio::time::sleep(PUBLISH_INTERVAL / 10).await;
+    }
     tokio::time::sleep(Duration::from_millis(wait_ms)).await;
     group.serve_anyway();
 }

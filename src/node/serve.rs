@@ -159,7 +159,7 @@ fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
     }
     tokio::spawn(erased(performance::run(numbers(app.registry.clone(), app.push.clone()))));
     if let Some(group) = &app.consensus {
-        tokio::spawn(erased(consensus::serve_after(group.clone(), config.restore.peer_wait_ms)));
+        tokio::spawn(erased(consensus::serve_after(group.clone(), app.members.clone(), config.restore.peer_wait_ms)));
         tokio::spawn(erased(consensus::publish_state(group.clone(), app.members.clone())));
         tokio::spawn(erased(accounts::ensure_admin_of_group(config.clone(), app.clone())));
         tokio::spawn(erased(token_keys::share(app.clone(), config.data_dir.clone())));

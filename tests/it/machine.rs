@@ -6,7 +6,7 @@
 use std::fs;
 use std::io::Read;
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
@@ -102,6 +102,11 @@ impl Machine {
     #[allow(dead_code, reason = "only tests/robustness has members on machines")]
     pub(crate) fn lose_folder(&self) {
         self.run("rm -r disk/data && sync disk");
+    }
+
+    #[allow(dead_code, reason = "only tests/robustness has members on machines")]
+    pub(crate) fn go_on_alone(&self, program: &Path) {
+        self.run(&format!("'{}' store go-on-alone disk/data", program.display()));
     }
 
     /// Returns a path by which other processes reach the data folder. An open file there prevents a power cut.

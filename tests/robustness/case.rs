@@ -6,7 +6,7 @@
 //! permits is an uncertain write too, see `lapses`.
 
 use crate::history::{Act, Answer, Durability, Event, History, Kind, Setting, Span, Subject};
-use crate::network::Network;
+use crate::network::{Copies, Network};
 
 /// A member carries out a deregistration within this many ms if it still had the connection of a client that has moved.
 const DEFERRAL_MS: u64 = 4_000;
@@ -23,6 +23,8 @@ pub(crate) struct Deed<'h> {
     pub(crate) act: &'h Act,
     /// For each node, the times in which it must know of the act, provided that this has taken effect.
     known: Vec<Vec<Span>>,
+    /// From when on all members must know of it for good.
+    pub(crate) known_to_all_from: u64,
 }
 
 impl Deed<'_> {
@@ -33,10 +35,6 @@ impl Deed<'_> {
     /// Returns from when on a node must know of the act for good.
     pub(crate) fn known_from(&self, node: usize) -> u64 {
         self.known[node].last().filter(|known| known.to == u64::MAX).map_or(u64::MAX, |known| known.from)
-    }
-
-    pub(crate) fn known_to_all_from(&self) -> u64 {
-        (0..self.known.len()).map(|node| self.known_from(node)).max().expect("a node")
     }
 }
 
@@ -54,12 +52,20 @@ impl<'h> Case<'h> {
     pub(crate) fn new(history: &'h History, network: &'h Network<'h>, subject: &'h Subject) -> Self {
         let is_agreed = !subject.kind.is_ephemeral();
         let deed = |Event { span, node, act }: &'h Event| {
-            let has_peer = network.all().any(|peer| peer != *node && network.nodes[peer].serves(*span));
-            let is_copied = is_agreed || (has_peer && matches!(act, Act::Remove(_) | Act::Update(..)));
+            let mut members = network.roster.members(span.to).nodes();
+            let has_peer = members.any(|peer| peer != *node && network.nodes[peer].serves(*span));
+            let copies = match act {
+                _ if is_agreed => Copies::Agreed,
+                Act::Remove(_) | Act::Update(..) if has_peer => Copies::AtPeer,
+                _ => Copies::None,
+            };
             // A member that can't store passes a change on. With 0.4.0, a lagging member doesn't wait for its own update.
             let may_lag = history.old_member.is_some() && is_agreed && matches!(act, Act::Update(..));
             let is_passed_on = network.is_cluster() && (network.nodes[*node].is_full(*span) || may_lag);
-            Deed { span: *span, node: *node, act, known: network.knowledge(*node, *span, is_copied, is_passed_on) }
+            let known = network.knowledge(*node, *span, copies, is_passed_on);
+            let deed = Deed { span: *span, node: *node, act, known, known_to_all_from: 0 };
+            let times = network.all().map(|one| deed.known_from(one).min(network.roster.gone_from(one)));
+            Deed { known_to_all_from: times.fold(span.to + 1, u64::max), ..deed }
         };
         let deeds = subject.events.iter().filter(|event| !matches!(event.act, Act::Read(..))).map(deed).collect();
         let mut case = Self { history, network, subject, deeds, seen_deaths: Vec::new() };
@@ -178,7 +184,7 @@ impl<'h> Case<'h> {
             _ if !self.network.is_cluster() => false,
             // The update writes the whole copy, and so replaces a registration or removal.
             Kind::Beating { .. } if !is_update(deed) => {
-                let unknown = Span::new(deed.span.from, deed.known_to_all_from().min(read.to));
+                let unknown = Span::new(deed.span.from, deed.known_to_all_from.min(read.to));
                 self.deeds.iter().any(|one| is_update(one) && one.span.touches(unknown))
             }
             Kind::Connected { .. } if is_update(deed) && self.may_end_on_its_way(deed, read) => true,
@@ -205,7 +211,7 @@ impl<'h> Case<'h> {
         let has_moved =
             sign.node != deed.node && self.network.nodes[sign.node].serves(Span::new(sign.span.from, wait.from));
         let is_overtaken = || self.deeds.iter().any(|one| matches!(one.act, Act::Put(..)) && one.span.touches(wait));
-        has_moved && (read.from <= wait.to || !self.network.is_whole(wait) || is_overtaken())
+        has_moved && (read.from <= wait.to || self.network.has_stray(wait) || is_overtaken())
     }
 
     /// Returns the values that a `read` at `node` may show. The value begins as `initial`, a node may set it back to

@@ -83,8 +83,25 @@ fn is_possible(earlier: &[Planned], node: usize, fault: Fault) -> bool {
         Fault::Cut(to) => !is_in(fault, Fault::Mend(to)),
         Fault::Mend(to) => is_in(Fault::Cut(to), fault),
         Fault::Clock(_) => true,
-        Fault::BlockedStart | Fault::LoseFile | Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => false,
+        _ => false,
     }
+}
+
+/// Returns one short episode among the first three of `members`, in which a majority goes on.
+pub(crate) fn short_one(members: &[usize], rng: &mut Rng) -> Vec<Planned> {
+    let episode = pick(rng, &[Episode::Downtime, Episode::Downtime, Episode::Pause, EPISODES[1], EPISODES[4]]);
+    let mut faults = faults_of(episode, 1, rng);
+    faults.sort_by_key(|(at_ms, ..)| *at_ms);
+    let mut waits_ms = std::iter::repeat_n(0, faults.len() / 2).chain([4_000]);
+    let plan = |(_, node, fault): (u64, usize, Fault)| {
+        let fault = match fault {
+            Fault::Cut(to) => Fault::Cut(members[to]),
+            Fault::Mend(to) => Fault::Mend(members[to]),
+            other => other,
+        };
+        Planned { wait_ms: waits_ms.next().unwrap_or(0), node: members[node], fault }
+    };
+    faults.into_iter().map(plan).collect()
 }
 
 /// The seed chooses the long episode in turn, so that a short range of seeds has all of them.

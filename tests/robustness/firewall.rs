@@ -1,5 +1,6 @@
-//! Cuts the links between members, and those to other machines. The firewall knows a member's packets by the group of its
-//! process, so clients still reach all members. The test runs in a network namespace of its own, and leaves the machine's firewall alone.
+//! Gives each member an IP address of its own, and cuts the links between members and those to other machines. The firewall
+//! knows a member's packets by the group of its process, so clients still reach all members.
+//! The test runs in a network namespace of its own, and leaves the machine's firewall alone.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -33,10 +34,20 @@ pub(crate) fn set_up() {
     nft("table ip lan {
         set cuts { type gid . inet_service; }
         set dark { type ipv4_addr; }
+        map members { type gid : ipv4_addr; }
+        chain source { type nat hook postrouting priority 100; ip daddr 127.77.0.0/16 snat to meta skgid map @members; }
         chain leaving { type filter hook output priority 0; meta skgid . tcp dport @cuts meta mark set 1; }
         chain arriving { type filter hook input priority 0; meta mark 1 drop; ip saddr @dark drop; }
         chain sent { type filter hook postrouting priority 0; ip daddr @dark drop; }
     }");
+}
+
+/// Returns the address of the member with this port. From now on, its connections to other members come from there.
+pub(crate) fn add_member(port: u16) -> Ipv4Addr {
+    let [high, low] = port.to_be_bytes();
+    let address = Ipv4Addr::new(127, 77, high, low);
+    nft(&format!("add element ip lan members {{ {port} : {address} }}"));
+    address
 }
 
 /// Cuts or mends the connections that one member makes to another. The group of a member has the number of its port.

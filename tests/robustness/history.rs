@@ -1,6 +1,6 @@
 //! Defines what a run records: the faults of the nodes, and what clients have sent and seen.
 
-use std::fmt::Write;
+use std::fmt::{self, Write};
 
 use serde::{Deserialize, Serialize};
 
@@ -81,6 +81,40 @@ pub(crate) enum Fault {
     /// The first of the other machines dies with its clients.
     PowerOff,
     PowerOn,
+    /// An operator writes this list of members on the node's machine.
+    List(Group),
+    /// An operator runs `nacre store go-on-alone`.
+    GoOnAlone,
+    /// An operator has waited until these members say that the cluster has settled.
+    Settled(Group),
+}
+
+/// Some nodes, with one bit for each.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Group(pub(crate) u8);
+
+impl Group {
+    pub(crate) fn of(nodes: impl IntoIterator<Item = usize>) -> Self {
+        Self(nodes.into_iter().fold(0, |bits, node| bits | 1 << node))
+    }
+
+    pub(crate) fn has(self, node: usize) -> bool {
+        self.0 >> node & 1 == 1
+    }
+
+    pub(crate) fn nodes(self) -> impl Iterator<Item = usize> + Clone {
+        (0..8).filter(move |node| self.has(*node))
+    }
+
+    pub(crate) fn size(self) -> usize {
+        self.nodes().count()
+    }
+}
+
+impl fmt::Debug for Group {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.nodes()).finish()
+    }
 }
 
 /// A sign that the node as a whole is not well.

@@ -5,14 +5,12 @@ use std::fmt;
 
 use crate::case::{Case, Deed, PROBE_MS, SETTLED_MS};
 use crate::history::{
-    Act, Answer, Complaint, Event, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
+    Act, Answer, Complaint, Event, Group, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
 };
-use crate::network::{Network, REUNION_MS, SPREAD_MS};
+use crate::network::{Network, SPREAD_MS};
 use crate::states;
 use crate::timeline::Timeline;
 
-/// A member is fit within this many ms after the last fault.
-const FIT_MS: u64 = 50_000;
 /// A member that doesn't own a service waits at least this many ms for a heartbeat.
 const USUAL_TIMEOUT_MS: u64 = 30_000;
 /// A subscriber or listener has a change within this many ms.
@@ -85,8 +83,8 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
     for node in network.all() {
         for (span, complaint) in &history.nodes[node].complaints {
             let counts = match complaint {
-                Complaint::NotReady(_) => must_serve(&network, node, *span) && !network.nodes[node].is_full(*span),
-                Complaint::RefusedRead(_) | Complaint::Unreachable => must_serve(&network, node, *span),
+                Complaint::NotReady(_) => network.is_sound(node, *span) && !network.nodes[node].is_full(*span),
+                Complaint::RefusedRead(_) | Complaint::Unreachable => network.is_sound(node, *span),
                 Complaint::Stray(_) | Complaint::Broken(_) => true,
             };
             let why = format!("node {node}: {complaint:?}");
@@ -108,13 +106,14 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
             breaches.extend(check.err().map(breach));
         };
         for node in network.all() {
-            let mut trial = Trial { case, node, timeline: &network.nodes[node], absences: Vec::new() };
+            let mut trial =
+                Trial { case, node, timeline: &network.nodes[node], absences: Vec::new(), texts: Vec::new() };
             for Event { span, act, .. } in subject.events.iter().filter(|event| event.node == node) {
                 note(span.to, format!("node {node}: "), trial.check(*span, act));
                 note(span.to, format!("node {node}: "), trial.is_answered(*span, act));
             }
         }
-        note(history.end_ms, String::new(), ends_alike(history, subject));
+        note(history.end_ms, String::new(), ends_alike(history, &network, subject));
     }
     breaches.retain(|breach| history.old_member.is_none() || matches!(breach.rule, Rule::Kept | Rule::Recovers));
     breaches.sort_by_key(|breach| (breach.rule, breach.subject.is_some(), breach.at_ms));
@@ -122,14 +121,8 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
     breaches
 }
 
-/// Whether a node must take requests. A member may send its clients to another one until it is fit.
-fn must_serve(network: &Network<'_>, node: usize, span: Span) -> bool {
-    network.nodes[node].serves(span)
-        && (!network.is_cluster() || network.is_whole(span.earlier_by(FIT_MS - REUNION_MS)))
-}
-
-/// Checks that all clients of all nodes have an answer at the end, and the same one.
-fn ends_alike(history: &History, Subject { kind, events, .. }: &Subject) -> Check {
+/// Checks that all clients of all members have an answer at the end, and the same one.
+fn ends_alike(history: &History, network: &Network<'_>, Subject { kind, events, .. }: &Subject) -> Check {
     let views = if matches!(kind, Kind::Record(_)) { &VIEWS_OF_CLIENTS[..1] } else { &VIEWS_OF_CLIENTS };
     let last = |node: usize, wanted: View| {
         let mut late = events.iter().rev().take_while(|event| event.span.to + FINAL_MS >= history.end_ms);
@@ -138,8 +131,8 @@ fn ends_alike(history: &History, Subject { kind, events, .. }: &Subject) -> Chec
             _ => None,
         })
     };
-    let finals: Vec<_> =
-        (0..history.nodes.len()).flat_map(|node| views.iter().map(move |view| last(node, *view))).collect();
+    let members = network.roster.members(history.end_ms).nodes();
+    let finals: Vec<_> = members.flat_map(|node| views.iter().map(move |view| last(node, *view))).collect();
     require(finals.iter().all(Option::is_some), Rule::Recovers, "a reader gets no answer after the faults")?;
     require(finals.iter().all(|shown| *shown == finals[0]), Rule::Recovers, "the readers differ after the faults")
 }
@@ -151,31 +144,38 @@ struct Trial<'h> {
     timeline: &'h Timeline<'h>,
     /// The reads so far that have shown the subject as removed or presumed dead.
     absences: Vec<(Span, View)>,
+    /// The versions of a configuration that listeners have had so far.
+    texts: Vec<(Span, View, u32)>,
 }
 
 impl Trial<'_> {
     fn check(&mut self, span: Span, act: &Act) -> Check {
         let case = self.case;
+        let is_served = matches!(act, Act::Read(..)) || act.answer() == Some(&Answer::Done);
+        let is_left_behind = is_served && case.network.is_left_behind(self.node, span);
+        require(!is_left_behind, Rule::Recovers, "a node serves although it is no member")?;
         match act {
             Act::Read(view @ View::Pushed(_), shown) => {
                 let mut from = self.timeline.back_from(span.from, PUSH_MS);
                 // A member only tells a listener of a change while it is sure to have all others too.
                 let needs_leader = case.network.is_cluster() && case.subject.kind == Kind::Configuration;
-                while needs_leader && from > 0 && !case.network.is_whole(Span::new(from, from + PUSH_MS)) {
+                while needs_leader && from > 0 && !case.network.has_majority(self.node, Span::new(from, from + PUSH_MS))
+                {
                     from = from.saturating_sub(PUSH_MS);
                 }
-                self.check_read(Span::new(from, span.to), *view, *shown)
+                self.check_read(Span::new(from, span.to), *view, *shown)?;
+                self.goes_forward(span, *view, *shown)
             }
             Act::Read(view, shown) => self.check_read(span, *view, *shown),
             // The answer may be that of the service's owner.
             Act::Beat(Answer::NotFound) | Act::Update(_, Answer::NotFound) | Act::Remove(Answer::NotFound) => {
-                let may_lack = case.network.all().any(|node| case.existence(node, span).contains(&false));
+                let may_lack = self.nodes(span).any(|node| case.existence(node, span).contains(&false));
                 require(may_lack, self.rule_of_loss(), "the node doesn't know it")
             }
             Act::Put(_, Answer::NotFound) | Act::Takeover(Answer::NotFound) => {
                 Err((Rule::Recovers, "a registration or publication gets \"not found\""))
             }
-            _ if !must_serve(case.network, self.node, span) => Ok(()),
+            _ if !case.network.is_sound(self.node, span) => Ok(()),
             Act::Beat(Answer::Refused(_)) => Err((Rule::Heals, "a heartbeat is refused")),
             Act::Put(version, Answer::Refused(_)) if case.subject.kind.is_instance() => {
                 require(
@@ -192,6 +192,23 @@ impl Trial<'_> {
         }
     }
 
+    /// Returns this node, and all that may be members in this time.
+    fn nodes(&self, span: Span) -> impl Iterator<Item = usize> + use<> {
+        Group(self.case.network.roster.candidates(span).0 | Group::of([self.node]).0).nodes()
+    }
+
+    /// Checks that a listener is not led to an older configuration, other than by the loss that a repair announces.
+    fn goes_forward(&mut self, read: Span, view: View, shown: Option<Shown>) -> Check {
+        let Some(shown) = shown.filter(|_| self.case.subject.kind == Kind::Configuration) else { return Ok(()) };
+        let previous = self.texts.iter().rfind(|(_, by, _)| *by == view).copied();
+        self.texts.push((read, view, shown.version));
+        let goes_back = previous.is_some_and(|(before, _, version)| {
+            let session = Span::new(before.from, read.to);
+            version > shown.version && self.timeline.serves(session) && !self.case.network.roster.is_repaired(session)
+        });
+        require(!goes_back, Rule::Kept, "a listener goes back to an older text")
+    }
+
     /// Checks that a sound node has answered, and in time.
     fn is_answered(&self, span: Span, act: &Act) -> Check {
         let case = self.case;
@@ -204,12 +221,12 @@ impl Trial<'_> {
                 .rfind(|deed| is_own(act) && is_own(deed.act) && deed.span.to <= span.from && deed.span != span);
             let from =
                 last.filter(|last| last.act.answer() != Some(&Answer::Lost)).map_or(span.from, |last| last.span.from);
-            let is_excused = !must_serve(case.network, self.node, Span::new(from, span.to));
+            let is_excused = !case.network.is_sound(self.node, Span::new(from, span.to));
             require(is_excused, Rule::Recovers, "a request gets no answer")?;
         }
         let is_late = self.timeline.awake_ms(span) > ANSWER_MS + case.history.slack_ms
             && (act.answer().is_some() || matches!(act, Act::Read(..)))
-            && (!case.network.is_cluster() || must_serve(case.network, self.node, span));
+            && (!case.network.is_cluster() || case.network.is_sound(self.node, span));
         require(!is_late, Rule::Recovers, "an answer takes over 3 s")
     }
 
@@ -276,7 +293,7 @@ impl Trial<'_> {
         // As in Nacos, the registration of a 1.x client leaves the health of a listed instance to the next heartbeat.
         let is_first = || {
             let before = Span::new(sign.span.from - 1, sign.span.from - 1);
-            case.subject.is_healthy && case.network.all().all(|node| !case.existence(node, before).contains(&true))
+            case.subject.is_healthy && self.nodes(before).all(|node| !case.existence(node, before).contains(&true))
         };
         let has_healed = || case.is_connected() || matches!(sign.act, Act::Beat(_)) || is_first();
         let must_be_healthy =
@@ -327,7 +344,7 @@ impl Trial<'_> {
         if case.network.is_cluster() {
             limit_ms += SPREAD_MS;
             let first_limit = Span::new(since.from, read.to.min(since.from + limit_ms));
-            if read.from > first_limit.to && !case.network.is_whole(first_limit) {
+            if read.from > first_limit.to && !case.is_judged_promptly(self.node, first_limit) {
                 limit_ms = SPREAD_MS + GRACE_MS + if case.is_connected() { MEMBER_LOST_MS } else { USUAL_TIMEOUT_MS };
                 since.from = since.from.max(case.vouched_until_ms(read));
             }
@@ -378,14 +395,14 @@ impl Trial<'_> {
         // A restarted member may get a stale copy, and gives that a whole timeout unless a peer knows better.
         let run = Span::new(self.timeline.run_at(read.to).from, gone.from);
         let is_young =
-            self.timeline.awake_ms(run) <= MEMBER_LOST_MS && !case.network.is_whole(Span::new(run.from, run.from));
-        if is_young && !case.network.is_whole(read) {
+            self.timeline.awake_ms(run) <= MEMBER_LOST_MS && !case.network.lacks_nobody(Span::new(run.from, run.from));
+        if is_young && !case.network.lacks_nobody(read) {
             return false;
         }
         // A peer that was cut off has given the client the wait of a lost member.
-        let wait_ms = if case.network.is_whole(read) { timeout_ms } else { MEMBER_LOST_MS };
+        let wait_ms = if case.network.has_stray(read) { MEMBER_LOST_MS } else { timeout_ms };
         !self.timeline.unpaused(Span::new(gone.from, read.to).earlier_by(SPREAD_MS)).into_iter().any(|awake| {
-            let mut peers = case.network.all().filter(|peer| *peer != self.node);
+            let mut peers = self.nodes(awake).filter(|peer| *peer != self.node);
             let last = case.renewals(awake).next_back();
             last.is_some_and(|last| last.span.to + wait_ms + GRACE_MS >= awake.from)
                 && peers.any(|peer| case.existence(peer, awake).contains(&true))

@@ -2,7 +2,8 @@
 //! was silent, and the node not isolated. A member also may if the signs of life could not reach it.
 
 use crate::case::{Case, Deed};
-use crate::history::{Act, MEMBER_LOST_MS, Span};
+use crate::history::{Act, Group, MEMBER_LOST_MS, Span};
+use crate::network::REUNION_MS;
 
 /// A member passes a sign of life on within this many ms, and its peers may take it for that much older.
 const REPORT_MS: u64 = 6_000;
@@ -44,7 +45,7 @@ impl Case<'_> {
         if self.network.is_cluster() {
             let since = Span::new(self.last_sign(node, read).map_or(0, |sign| sign.span.from), read.to);
             return Vec::from_iter(
-                (self.may_lapse(node, since, timeout_ms) || self.may_go_with_guest(since)).then_some(read),
+                (self.may_lapse(node, since, timeout_ms) || self.may_go_with_guest(node, since)).then_some(read),
             );
         }
         let mut silences = Vec::new();
@@ -77,7 +78,7 @@ impl Case<'_> {
         let reported_ms = if !self.is_connected() {
             // A peer only learns that the heartbeats are in time, and takes the last one for as old as it can be.
             timeout_ms.min(timeout_ms.max(USUAL_HEALTH_MS) - REPORT_MS)
-        } else if self.network.is_whole(Span::new(since.from, since.from)) {
+        } else if !self.network.has_stray(Span::new(since.from, since.from)) {
             MEMBER_LOST_MS
         } else {
             // A third member may have lost the client's member earlier, and pass its expiry on.
@@ -105,9 +106,23 @@ impl Case<'_> {
     pub(crate) fn may_get_stale_health(&self, since: Span) -> bool {
         let mut changes = self.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..) | Act::Update(..)));
         let is_stale = |deed: &Deed<'_>| {
-            !self.network.is_whole(deed.span) && Span::new(deed.span.from, deed.known_to_all_from()).touches(since)
+            self.network.has_stray(deed.span) && Span::new(deed.span.from, deed.known_to_all_from).touches(since)
         };
         self.network.is_cluster() && !self.is_connected() && changes.any(is_stale)
+    }
+
+    /// Whether the usual timeout holds on `node` for a `silence`. That of a gRPC client only needs the members that it has
+    /// lately used. Any member may own the service of a 1.x client.
+    pub(crate) fn is_judged_promptly(&self, node: usize, silence: Span) -> bool {
+        let lately = silence.earlier_by(MEMBER_LOST_MS);
+        let used = self.renewals(silence).filter(|deed| deed.span.touches(lately)).map(|deed| deed.node);
+        let is_united = self.network.are_united(Group::of(used.chain([node])), silence);
+        let is_steady = if self.is_connected() {
+            self.network.keeps_majority(node, silence)
+        } else {
+            self.network.has_majority(node, silence) && !self.network.has_stray(silence)
+        };
+        is_united && is_steady
     }
 
     /// Returns until when a member may have vouched for a gRPC client. It stops with its process, or when it gives up.
@@ -132,21 +147,30 @@ impl Case<'_> {
         !puts.any(|put| put.span.touches(Span::new(span.from, next.map_or(u64::MAX, |sign| sign.span.to))))
     }
 
-    /// Whether a member may have removed the address with a guest, unaware of the remaining client.
-    fn may_go_with_guest(&self, since: Span) -> bool {
-        let guests = self.deeds.iter().filter(|deed| matches!(deed.act, Act::GuestStays | Act::GuestLeaves));
-        let mut times =
-            guests.map(|deed| Span::new(deed.span.from, deed.known_to_all_from().saturating_add(MEMBER_LOST_MS)));
-        times.any(|time| time.touches(since)) && !(self.network.is_whole(since) && self.stands(since))
+    /// Whether the client has held its registration throughout this time, at a member that was united with `others`.
+    fn is_undisturbed(&self, others: &[usize], span: Span) -> bool {
+        let holder = self.signs().rfind(|sign| sign.span.from <= span.to).map(|sign| sign.node);
+        self.stands(span) && self.network.are_united(Group::of(others.iter().copied().chain(holder)), span)
+    }
+
+    /// Whether `node` may have removed the address with a guest, unaware of the remaining client.
+    fn may_go_with_guest(&self, node: usize, since: Span) -> bool {
+        let mut guests = self.deeds.iter().filter(|deed| matches!(deed.act, Act::GuestStays | Act::GuestLeaves));
+        guests.any(|guest| {
+            // A member that is down passes nothing on.
+            let is_down = self.network.nodes[guest.node].is_down(since.earlier_by(MEMBER_LOST_MS + REUNION_MS));
+            Span::new(guest.span.from, guest.known_to_all_from.saturating_add(MEMBER_LOST_MS)).touches(since)
+                && !self.is_undisturbed(&[node, if is_down { node } else { guest.node }], since)
+        })
     }
 
     /// Returns the times from each deregistration of a guest that may have ended the address, until all members must
     /// have learned of that mistake.
     fn mistakes(&self) -> impl Iterator<Item = Span> {
         let leaves = self.deeds.iter().filter(|deed| *deed.act == Act::GuestLeaves);
-        leaves.filter(|leave| !self.network.is_whole(leave.span) || !self.stands(leave.span)).map(|leave| {
-            let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from());
-            Span::new(leave.span.from, objection.map_or(u64::MAX, Deed::known_to_all_from))
+        leaves.filter(|leave| !self.is_undisturbed(&[leave.node], leave.span)).map(|leave| {
+            let objection = self.signs().find(|sign| sign.span.from > leave.known_to_all_from);
+            Span::new(leave.span.from, objection.map_or(u64::MAX, |sign| sign.known_to_all_from))
         })
     }
 

@@ -4,7 +4,7 @@
 //! listener only records what it has after a request has shown that its node is still the same process.
 
 use std::io::Read;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
 
@@ -12,6 +12,7 @@ use md5::{Digest, Md5};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
+use crate::episodes::MEMBERS;
 use crate::history::{Act, Answer, Complaint, Setting, Shown, Transport, View};
 use crate::records;
 use crate::stage::{SERVICE, Seat};
@@ -31,7 +32,8 @@ fn period_ms(seat: Seat<'_>) -> u64 {
 }
 
 pub(crate) fn repeat(seat: Seat<'_>, reader: Reader) {
-    while seat.stage.wait(100) {
+    let pause_ms = if seat.stage.schedule.nodes > MEMBERS { 300 } else { 100 };
+    while seat.stage.wait(pause_ms) {
         let from = seat.stage.now_ms();
         match reader(seat) {
             Ok(()) => {}
@@ -171,7 +173,7 @@ fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
         let mut list = parse(&http.call("GET", "/ns/instance/list", &subscription)?);
         while seat.stage.now_ms() < renewal_ms {
             let from = seat.stage.now_ms();
-            while let Some(pushed) = receive_push(&socket) {
+            while let Some(pushed) = receive_push(&socket, seat.http.ip()) {
                 if pushed["lastRefTime"].as_u64() >= list["lastRefTime"].as_u64() {
                     list = pushed;
                 }
@@ -186,11 +188,11 @@ fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
 }
 
 /// Takes the next push that has arrived, acknowledges it, and returns its list.
-fn receive_push(socket: &UdpSocket) -> Option<Value> {
+fn receive_push(socket: &UdpSocket, node: IpAddr) -> Option<Value> {
     let mut datagram = vec![0; 1 << 16];
     // The node of a rehearsal has restored this subscription too, and sends from another address.
     let mut datagrams = std::iter::from_fn(|| socket.recv_from(&mut datagram).ok());
-    let (length, sender) = datagrams.find(|(_, sender)| sender.ip() == Ipv4Addr::LOCALHOST)?;
+    let (length, sender) = datagrams.find(|(_, sender)| sender.ip() == node)?;
     let mut text = String::new();
     if flate2::read::GzDecoder::new(&datagram[..length]).read_to_string(&mut text).is_err() {
         text = String::from_utf8_lossy(&datagram[..length]).into_owned();

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::history::{Act, Answer, Complaint, End, Fault, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
+use crate::episodes::MEMBERS;
+use crate::history::{Act, Answer, Complaint, End, Fault, Group, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
 use crate::lan::State;
 use crate::machine::Machine;
+use crate::roster::Roster;
 use crate::schedule::{Habit, Planned, REMOTE, Schedule};
-use crate::server::{Server, name_members, settled};
+use crate::server::{Server, name_members, settled, tested_program};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Http, PASSWORD, parse};
 use crate::wait::wait_for_ok;
@@ -64,7 +66,10 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
     if let Some(old) = schedule.old_member {
         nodes[old].server.set_program(old_program.expect("the last release"));
     }
-    let locally = |server: &Server| SocketAddr::from((Ipv4Addr::LOCALHOST, server.address().port()));
+    let locally = |server: &Server| match server.address() {
+        any if any.ip().is_unspecified() => SocketAddr::from((Ipv4Addr::LOCALHOST, any.port())),
+        own => own,
+    };
     let ports = nodes.iter_mut().map(|node| (locally(&node.server), node.server.enable_grpc())).collect();
     let stage = &Stage::new(schedule, ports);
     let anchor = set_up(stage, &mut nodes);
@@ -109,14 +114,15 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
     Run { history, starvation: slack_ms.err(), log: logs.collect() }
 }
 
-/// Returns the addresses of all members, or `None` for a single node.
-fn members(nodes: &[Node]) -> Option<Vec<SocketAddr>> {
-    (nodes.len() > 1).then(|| nodes.iter().map(|node| node.server.address()).collect())
+fn addresses(stage: &Stage<'_>, members: Group) -> Vec<SocketAddr> {
+    members.nodes().map(|node| stage.at(node).http).collect()
 }
 
 /// Starts the nodes, and returns the open port of the anchor.
 fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
-    let members = members(nodes);
+    let count = nodes.len().min(MEMBERS);
+    let nodes = &mut nodes[..count];
+    let members = (count > 1).then(|| addresses(stage, Group::of(0..count)));
     for (number, node) in nodes.iter_mut().enumerate() {
         members.iter().for_each(|members| name_members(&node.server, members));
         node.suffer(stage.at(number), Fault::Start);
@@ -194,8 +200,9 @@ fn follow(stage: &Stage<'_>, nodes: &mut [Node]) {
     }
     stage.begin_calm(stage.schedule.calm_ms);
     stage.wait(stage.schedule.calm_ms);
-    if let Some(members) = members(nodes) {
-        settled(&members);
+    let members = Roster::of(&stage.history.lock()).members(stage.now_ms());
+    if nodes.len() > 1 {
+        settled(&addresses(stage, members));
     }
 }
 
@@ -205,7 +212,9 @@ impl Node {
         let mut server = Server::prepared(&[], &properties(schedule));
         // These are the networks of the other machines. No packet can leave the namespace of this test.
         server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.0/8,10.77.0.0/16,10.78.0.0/16");
-        machine.host_at(&mut server, if schedule.nodes == 1 { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST });
+        let address =
+            if schedule.nodes == 1 { Ipv4Addr::UNSPECIFIED } else { firewall::add_member(server.address().port()) };
+        machine.host_at(&mut server, address);
         Self { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) }
     }
 
@@ -262,6 +271,9 @@ impl Node {
                 firewall::set_cut(seat.http.port(), stage.at(to).http.port(), fault == Fault::Cut(to))
             }
             Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => silence(seat, fault),
+            Fault::List(members) => name_members(&self.server, &addresses(stage, members)),
+            Fault::GoOnAlone => self.machine.go_on_alone(&tested_program()),
+            Fault::Settled(members) => drop(settled(&addresses(stage, members))),
             Fault::Clock(step_s) => {
                 self.clock_offset_s += step_s;
                 self.machine.set_clock(self.clock_offset_s);

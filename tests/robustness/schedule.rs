@@ -5,6 +5,7 @@
 
 use fastrand::Rng;
 
+use crate::edits;
 use crate::episodes::{self, MEMBERS};
 use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Record, Transport};
 use crate::lan::MACHINES;
@@ -141,14 +142,16 @@ impl Schedule {
         }
     }
 
+    /// Returns the schedule of three members. In every other seed, an operator edits their lists.
     pub(crate) fn of_cluster(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed.rotate_left(32));
-        let faults = episodes::faults(seed, &mut rng);
+        let is_edited = seed.is_multiple_of(2);
+        let faults = if is_edited { edits::faults(seed, &mut rng) } else { episodes::faults(seed, &mut rng) };
         // On a busy machine, 0.4.0 carries out requests that have waited through its pause.
         let is_unpaused = |node: &usize| !faults.iter().any(|one| one.node == *node && one.fault == Fault::Pause);
         let old_member = (0..MEMBERS).find(is_unpaused).filter(|_| seed % 4 == 3);
         let mut schedule = Self {
-            nodes: MEMBERS,
+            nodes: if is_edited { edits::MACHINES } else { MEMBERS },
             faults,
             old_member,
             durability: Durability::Synced,

@@ -18,8 +18,8 @@ pub(crate) const SERVICE: &str = "orders";
 /// A node goes on pushing to a port after its subscriber has gone, so no other subscriber may get that port. The system
 /// gives out none of these.
 const FIRST_PUSH_PORT: u16 = 61_000;
-/// A run has three namespaces or three members.
-const PUSH_PORTS: u16 = 3;
+/// A run has three namespaces, or up to five members.
+const PUSH_PORTS: u16 = 5;
 static RUNS: AtomicU16 = AtomicU16::new(0);
 
 pub(crate) struct Stage<'s> {
@@ -71,7 +71,7 @@ impl<'s> Stage<'s> {
             disk: Mutex::new(()),
             ports,
             anchor: Port::reserve(),
-            push_ports: FIRST_PUSH_PORT + RUNS.fetch_add(1, Relaxed) % 1_000 * PUSH_PORTS,
+            push_ports: FIRST_PUSH_PORT + RUNS.fetch_add(1, Relaxed) % 900 * PUSH_PORTS,
             machines: (0..MACHINES).filter(|_| schedule.nodes == 1).map(|_| RemoteMachine::new()).collect(),
             began: Instant::now(),
             end_ms: u64::MAX.into(),

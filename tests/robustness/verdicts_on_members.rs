@@ -2,9 +2,11 @@
 
 use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Update};
 use crate::history::Answer::{Done, NotFound, Refused};
-use crate::history::Fault::{Cut, LoseFolder, Mend, Pause, Resume, Start};
+use crate::history::Fault::{Cut, GoOnAlone, List, LoseFolder, Mend, Pause, Resume, Settled, Start};
 use crate::history::Kind::{Configuration, Persistent};
-use crate::history::{Act, Complaint, Event, Fault, History, Kind, Node, Setting, Span, Subject};
+use crate::history::{
+    Act, Complaint, Event, Fault, Group, History, Kind, Node, Setting, Shown, Span, Subject, Transport, View,
+};
 use crate::judge::Rule::{Goes, Heals, Kept, NoGap, Recovers, StaysGone};
 use crate::judge::{Rule, VIEWS_OF_CLIENTS};
 use crate::verdicts::{BEATING, DRAIN, KILL, MISSING, THERE, UNHEALTHY, assert_breaks, history_of};
@@ -20,11 +22,19 @@ type Row<'a> = (Option<Rule>, Kind, u64, Timed<'a, Fault>, Timed<'a, Act>);
 fn history(kind: Kind, alive_s: u64, faults: Timed<'_, Fault>, acts: Timed<'_, Act>) -> History {
     let mut acts = [&[(1, 0, Put(1, Done)), (190, 0, Remove(Done))], acts].concat();
     acts.extend((2..alive_s).step_by(2).map(|s| (s, 0, Beat(Done))));
-    acts.extend((0..3).flat_map(|node| VIEWS_OF_CLIENTS.map(|view| (199, node, Read(view, None)))));
+    let count = faults.iter().map(|(_, node, _)| node + 1).fold(3, usize::max);
+    let last =
+        faults.iter().rev().find_map(|(.., fault)| if let Settled(members) = fault { Some(*members) } else { None });
+    acts.extend(
+        last.unwrap_or(Group::of(0..3))
+            .nodes()
+            .flat_map(|node| VIEWS_OF_CLIENTS.map(|view| (199, node, Read(view, None)))),
+    );
     acts.sort_by_key(|(s, ..)| *s);
     let event = |(s, node, act): (u64, usize, Act)| Event { span: Span::new(s * 1_000, s * 1_000 + 10), node, act };
     let subjects = vec![Subject { kind, is_healthy: true, events: acts.into_iter().map(event).collect() }];
     let mut nodes = vec![Node { faults: vec![(Span::new(0, 10), Start)], complaints: Vec::new() }; 3];
+    nodes.resize(count, Node::default());
     for (s, node, fault) in faults {
         nodes[*node].faults.push((Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
     }
@@ -97,6 +107,59 @@ fn each_rule_is_broken_unless_an_exception_applies() {
 }
 
 #[test]
+fn a_fault_only_excuses_the_member_that_has_it() {
+    let down = &[(20, 2, KILL), (120, 2, Start)][..];
+    let no = || Refused(String::new());
+    let pushed = |version| Read(View::Pushed(Transport::Grpc), Some(Shown::plain(version)));
+    #[rustfmt::skip]
+    let table: &[Row<'_>] = &[
+        (None, Configuration, 0, down, &[(34, 0, Put(2, no()))]),
+        (Some(Recovers), Configuration, 0, down, &[(36, 0, Put(2, no()))]),
+        (Some(Recovers), Configuration, 0, down, &[(125, 1, Put(2, no()))]),
+        (None, Configuration, 0, down, &[(134, 2, Put(2, no()))]),
+        (Some(Recovers), Configuration, 0, down, &[(136, 2, Put(2, no()))]),
+        (None, Configuration, 0, &[(20, 2, KILL), (21, 1, KILL), (120, 2, Start), (120, 1, Start)], &[(99, 0, Put(2, no()))]),
+        (Some(Goes), GRPC, 49, down, &[(50, 0, Died), (70, 1, THERE)]),
+        (Some(Kept), Configuration, 0, down, &[(50, 0, Put(2, Done)), (55, 0, pushed(1))]),
+        (Some(Kept), Configuration, 0, down, &[(50, 0, Put(2, Done)), (53, 1, THERE)]),
+        (Some(Kept), Configuration, 0, &[], &[(50, 0, Put(2, Done)), (51, 1, pushed(2)), (52, 1, pushed(1))]),
+        (Some(NoGap), GRPC, 150, down, &[(50, 1, GuestStays), (61, 1, MISSING)]),
+        (Some(Kept), GRPC, 150, down, &[(5, 0, DRAIN), (51, 1, GuestLeaves), (61, 1, THERE)]),
+    ];
+    for (rule, kind, alive_s, faults, acts) in table {
+        assert_breaks(&history(*kind, *alive_s, faults, acts), *rule);
+    }
+}
+
+#[test]
+fn no_edit_of_the_list_excuses_a_loss() {
+    let [alone, new, strangers] = [Group::of([0]), Group::of([0, 1, 3]), Group::of([3, 4])];
+    let shrunk = &[(20, 0, List(alone)), (60, 1, List(alone)), (61, 2, List(alone)), (65, 0, Settled(alone))][..];
+    let replaced = &[(20, 2, List(new)), (21, 0, List(new)), (60, 3, Start), (65, 0, Settled(new))][..];
+    let ends = [(20, 1, KILL), (20, 2, KILL), (22, 0, KILL), (23, 0, GoOnAlone), (24, 0, Start)];
+    let repaired = &[&ends[..], &[(25, 0, Settled(alone)), (30, 1, Start), (30, 2, Start)]].concat();
+    let no = || Refused(String::new());
+    #[rustfmt::skip]
+    let table: &[Row<'_>] = &[
+        (Some(Kept), Configuration, 0, shrunk, &[(40, 1, Put(2, Done)), (45, 0, THERE)]),
+        (Some(Recovers), Configuration, 0, shrunk, &[(40, 0, Put(2, no()))]),
+        (None, Configuration, 0, shrunk, &[(62, 0, Put(2, no())), (70, 1, THERE)]),
+        (Some(Recovers), Configuration, 0, shrunk, &[(81, 1, THERE)]),
+        (Some(Recovers), Configuration, 0, replaced, &[(40, 2, Put(2, no()))]),
+        (None, Configuration, 0, replaced, &[(90, 2, Put(2, no()))]),
+        (Some(Kept), Configuration, 0, replaced, &[(61, 3, MISSING)]),
+        (Some(Recovers), Configuration, 0, &[(20, 0, List(strangers))], &[(21, 0, Put(2, no()))]),
+        (None, Configuration, 0, repaired, &[(19, 1, Put(2, Done)), (60, 0, THERE)]),
+        (Some(Kept), Configuration, 0, repaired, &[(10, 1, Put(2, Done)), (60, 0, THERE)]),
+        (Some(Kept), Configuration, 0, repaired, &[(35, 1, Put(2, Done)), (60, 0, THERE)]),
+        (Some(Recovers), Configuration, 0, repaired, &[(46, 1, THERE)]),
+    ];
+    for (rule, kind, alive_s, faults, acts) in table {
+        assert_breaks(&history(*kind, *alive_s, faults, acts), *rule);
+    }
+}
+
+#[test]
 fn only_an_unhealthy_registration_may_leave_a_presumption() {
     let mut restarted =
         history(BEATING, 0, &[(5, 1, KILL), (20, 1, Start)], &[(22, 1, Put(2, Done)), (23, 1, MISSING)]);
@@ -116,7 +179,9 @@ fn a_member_shows_the_update_that_it_has_acknowledged() {
 fn all_members_must_recover() {
     for (at_ms, rule) in [(10_000, Some(Recovers)), (110_000, None), (125_000, Some(Recovers))] {
         let mut troubled = history(Configuration, 0, &cut(&[(1, 0), (1, 2)]), &[]);
-        troubled.nodes[1].complaints.push((Span::new(at_ms, at_ms), Complaint::NotReady(String::new())));
+        for at_ms in [72_000, at_ms] {
+            troubled.nodes[1].complaints.push((Span::new(at_ms, at_ms), Complaint::NotReady(String::new())));
+        }
         assert_breaks(&troubled, rule);
     }
     let mut unanswered = history(Configuration, 0, &[], &[]);

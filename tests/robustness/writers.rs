@@ -6,6 +6,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
+use crate::episodes::MEMBERS;
 use crate::grpc_client::{batch_request, instance_request};
 use crate::history::{Act, Answer, Complaint, Kind, Setting, Transport};
 use crate::lan::{RemoteMachine, State};
@@ -148,7 +149,7 @@ fn naming(stage: &Stage<'_>, subject: usize, service: &str) -> Vec<(&'static str
 impl<'s> Owner<'s> {
     fn new(stage: &'s Stage<'s>, subject: usize) -> Self {
         let role = stage.schedule.roles[subject];
-        let seat = stage.seat_of(subject, subject % stage.schedule.nodes);
+        let seat = stage.seat_of(subject, subject % stage.schedule.nodes.min(MEMBERS));
         let http = Http::of_library(seat, patience(stage, role));
         Self {
             stage,

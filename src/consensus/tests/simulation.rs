@@ -458,8 +458,18 @@ impl World {
     pub(super) async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         let since = Instant::now();
         while !holds(self) {
+            self.report();
             assert!(since.elapsed() < LIMIT, "waited in vain until {what}: {}", self.describe());
             tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    }
+
+    /// Lets the running nodes report themselves to each other, as the replication of instances does.
+    fn report(&self) {
+        for member in self.members(&self.running.keys().copied().collect::<Vec<_>>()) {
+            for process in self.running.values() {
+                process.members.note_report(&member.address(), member.extend.clone(), 0);
+            }
         }
     }
 
