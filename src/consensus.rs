@@ -254,7 +254,7 @@ impl Consensus {
         let base = Base { id, apply, outcomes, registry, raft_log, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
-        running.show_to(&members);
+        running.show_to(&members, &options);
         let inner = Inner {
             had_group: running.log.last().is_some(),
             dismissed_by: Mutex::new(dismissed_by),
@@ -529,13 +529,14 @@ impl Base {
 impl Running {
     /// Tells `members` the voters, and the [identity](crate::cluster::peer::identity) of the cluster. A node without
     /// entries may still join any group, so it has none.
-    fn show_to(&self, members: &Members) {
+    fn show_to(&self, members: &Members, options: &Options) {
         members.set_identity(self.log.last().and(self.network.lineage.0.first().copied()));
-        let metrics = self.raft.metrics().borrow().clone();
+        let metrics = self.metrics(options);
         let group = metrics.membership_config.membership();
-        // At another address, this node may run on a copy of a member's folder. It must not call the original's peers.
-        let stored = group.get_node(&metrics.id).map(|node| &*node.addr);
-        let counts = stored.map_or_else(|| !members.voters().is_empty(), |address| *address == *self.network.own);
+        // At another address, this node may run on a copy of a member's folder. It must not call the original's peers
+        // unless a leader takes it for the member.
+        let is_at_home = group.get_node(&metrics.id).is_some_and(|node| *node.addr == *self.network.own);
+        let counts = is_at_home || metrics.current_leader.is_some() || !members.voters().is_empty();
         let addresses = group.voter_ids().filter_map(|id| Some(self.network.address_of(id, group.get_node(&id)?)));
         members.set_voters(addresses.filter(|_| counts).collect());
     }

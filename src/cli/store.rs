@@ -97,7 +97,8 @@ pub enum StoreCommand {
         data: DataFlags,
     },
     /// Let a member continue alone after a majority of the cluster was lost for good. Then persistent data can be
-    /// changed again. Run this once, on one stopped member only. The other members join it when they come back
+    /// changed again. Run this once, on one stopped member only. The other members join it when they come back, if
+    /// it lists them
     GoOnAlone {
         /// The store of the member.
         #[command(flatten)]

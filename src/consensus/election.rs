@@ -77,7 +77,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
     let (mut log, mut committer) = (Standstill::default(), Standstill::default());
     let mut steering = JoinSet::new();
     while !inner.stopped.load(Ordering::Acquire) {
-        inner.running.try_read().iter().for_each(|one| one.show_to(&inner.members));
+        inner.running.try_read().iter().for_each(|one| one.show_to(&inner.members, &inner.options));
         let seen = inner.running.try_read().ok().map(|one| (one.metrics(&inner.options), one.log.current_write()));
         let (metrics, write) = seen.unzip();
         let condition = &inner.condition;

@@ -47,7 +47,7 @@ pub(super) const MAX_COMMANDS: usize = 1_000;
 
 /// Timers for all ephemeral instances. They find out which clients have stopped sending heartbeats.
 pub struct Expiry {
-    wheel: Wheel<(Arc<Service>, Arc<Slot>)>,
+    wheel: Wheel<Timer>,
     remove: bool,
     /// The number of this node if it is a member of a cluster.
     member: Option<u32>,
@@ -56,6 +56,13 @@ pub struct Expiry {
     silent: Vec<InstanceKey>,
     /// The configured value of [`AWAY_MS`].
     away_ms: u64,
+}
+
+struct Timer {
+    service: Arc<Service>,
+    slot: Arc<Slot>,
+    /// Whether it was set for a longer timeout than the instance has, because another member owned the service.
+    is_lenient: bool,
 }
 
 /// The result of one search for clients that have stopped sending heartbeats.
@@ -177,13 +184,13 @@ impl Expiry {
         };
         let deadline = deadline.min(now_ms.saturating_add(FURTHEST_MS));
         if deadline < slot.armed_ms() {
-            self.plan(deadline, service, slot);
+            self.plan(deadline, Timer { service, slot, is_lenient: false });
         }
     }
 
-    fn plan(&mut self, deadline_ms: u64, service: Arc<Service>, slot: Arc<Slot>) {
-        slot.arm(deadline_ms);
-        self.wheel.insert(deadline_ms, (service, slot));
+    fn plan(&mut self, deadline_ms: u64, timer: Timer) {
+        timer.slot.arm(deadline_ms);
+        self.wheel.insert(deadline_ms, timer);
     }
 
     /// Finds the instances whose clients have been silent for too long at the time `now_ms` of the `AwakeClock`. If
@@ -197,17 +204,23 @@ impl Expiry {
         is_owner: &dyn Fn(&str) -> bool,
     ) -> Expirations {
         let mut expirations = Expirations { silent: std::mem::take(&mut self.silent), ..Expirations::default() };
-        for (deadline, (service, slot)) in self.wheel.tick(now_ms) {
+        for (deadline, Timer { service, slot, is_lenient }) in self.wheel.tick(now_ms) {
             // Skip an outdated timer: the instance has a newer one, or the instance has been removed.
             if slot.is_gone() || slot.armed_ms() != deadline {
                 continue;
             }
             if expirations.commands.len() >= MAX_COMMANDS {
-                self.plan(now_ms + TICK_MS, service, slot);
+                self.plan(now_ms + TICK_MS, Timer { service, slot, is_lenient });
                 continue;
             }
             let (key, last_beat_ms) = (|| slot.key(service.key()), slot.last_beat_ms());
-            let next = match self.next_action(registry, &service, &slot, now_ms, is_owner(&service.key().name)) {
+            let is_owner = is_owner(&service.key().name);
+            let action = match self.next_action(registry, &service, &slot, now_ms, is_owner) {
+                // The heartbeats have gone to the previous owner, and this node has not asked for them in time.
+                Action::TurnUnhealthy | Action::Expire if is_lenient && is_owner => Action::Ask(now_ms + ANSWER_MS),
+                action => action,
+            };
+            let next = match action {
                 Action::Wait(at) => at,
                 _ if !enabled => now_ms + AGAIN_MS,
                 Action::Ask(at) => {
@@ -223,7 +236,12 @@ impl Expiry {
                     now_ms + AGAIN_MS
                 }
             };
-            self.plan(next.min(now_ms.saturating_add(FURTHEST_MS)), service, slot);
+            let is_short = |known: &Instance| {
+                known.beat_timeout_ms() < DEFAULT_BEAT_TIMEOUT_MS
+                    || known.delete_timeout_ms() < DEFAULT_DELETE_TIMEOUT_MS
+            };
+            let is_lenient = !is_owner && slot.with(is_short);
+            self.plan(next.min(now_ms.saturating_add(FURTHEST_MS)), Timer { service, slot, is_lenient });
         }
         expirations
     }

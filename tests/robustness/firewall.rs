@@ -35,6 +35,8 @@ pub(crate) fn set_up() {
         set cuts { type gid . inet_service; }
         set dark { type ipv4_addr; }
         map members { type gid : ipv4_addr; }
+        map zones { typeof meta skgid : ct zone; }
+        chain apart { type filter hook output priority raw; ct original zone set meta skgid map @zones; }
         chain source { type nat hook postrouting priority 100; ip daddr 127.77.0.0/16 snat to meta skgid map @members; }
         chain leaving { type filter hook output priority 0; meta skgid . tcp dport @cuts meta mark set 1; }
         chain arriving { type filter hook input priority 0; meta mark 1 drop; ip saddr @dark drop; }
@@ -46,7 +48,10 @@ pub(crate) fn set_up() {
 pub(crate) fn add_member(port: u16) -> Ipv4Addr {
     let [high, low] = port.to_be_bytes();
     let address = Ipv4Addr::new(127, 77, high, low);
-    nft(&format!("add element ip lan members {{ {port} : {address} }}"));
+    // Without a zone for each member, a client with the same port as an earlier connection would inherit its address.
+    nft(&format!(
+        "add element ip lan members {{ {port} : {address} }}; add element ip lan zones {{ {port} : {port} }}"
+    ));
     address
 }
 

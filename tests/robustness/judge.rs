@@ -392,6 +392,14 @@ impl Trial<'_> {
         let Some((_, timeout_ms)) = case.timeouts_ms() else { return false };
         let gone = self.absences(view).next().filter(|gone| gone.to < read.from);
         let Some(gone) = gone else { return false };
+        let since = Span::new(gone.from, read.to);
+        if case
+            .deeds
+            .iter()
+            .any(|deed| deed.node == self.node && matches!(deed.act, Act::Put(..)) && deed.span.touches(since))
+        {
+            return false;
+        }
         // A restarted member may get a stale copy, and gives that a whole timeout unless a peer knows better.
         let run = Span::new(self.timeline.run_at(read.to).from, gone.from);
         let is_young =
@@ -401,7 +409,7 @@ impl Trial<'_> {
         }
         // A peer that was cut off has given the client the wait of a lost member.
         let wait_ms = if case.network.has_stray(read) { MEMBER_LOST_MS } else { timeout_ms };
-        !self.timeline.unpaused(Span::new(gone.from, read.to).earlier_by(SPREAD_MS)).into_iter().any(|awake| {
+        !self.timeline.unpaused(since.earlier_by(SPREAD_MS)).into_iter().any(|awake| {
             let mut peers = self.nodes(awake).filter(|peer| *peer != self.node);
             let last = case.renewals(awake).next_back();
             last.is_some_and(|last| last.span.to + wait_ms + GRACE_MS >= awake.from)

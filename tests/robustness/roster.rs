@@ -93,7 +93,7 @@ impl Roster {
     /// Returns the nodes that may be members at some moment of this time.
     pub(crate) fn candidates(&self, span: Span) -> Group {
         let edits = self.edits.iter().filter(|edit| edit.span.touches(span)).flat_map(|edit| [edit.old, edit.new]);
-        Group(edits.chain(self.sides(span.to)).fold(0, |bits, group| bits | group.0))
+        Group(edits.chain(self.sides(span.from)).fold(0, |bits, group| bits | group.0))
     }
 
     /// Returns from when on a node is no member for good.

@@ -162,9 +162,9 @@ impl<'h> Timeline<'h> {
         self.full.iter().any(|full| full.touches(span))
     }
 
-    /// Returns the life of the process that was the latest one at `at_ms`.
+    /// Returns the life of the process that was the latest one at `at_ms`, or else of the first one.
     pub(crate) fn run_at(&self, at_ms: u64) -> Span {
-        *self.runs.iter().rfind(|run| run.from <= at_ms).expect("a history begins with a start")
+        *self.runs.iter().rfind(|run| run.from <= at_ms).or(self.runs.first()).expect("a start")
     }
 
     /// Returns the time from which the node has been awake for `awake_ms` until `to`, or the launch of its process.
@@ -272,7 +272,8 @@ impl<'h> Timeline<'h> {
         let starts = self.faults.iter().filter(|(_, fault)| is_launch(*fault));
         starts.filter(|(start, _)| start.from > within.from && start.from <= within.to).any(|(start, _)| {
             // A process that is killed in a pause, or just after it, has had no chance to note its end.
-            let ended_ms = self.awake.iter().rfind(|awake| awake.from < start.from).expect("an earlier run").to;
+            let earlier = self.awake.iter().rfind(|awake| awake.from < start.from);
+            let Some(ended_ms) = earlier.map(|awake| awake.to) else { return false };
             let stop =
                 self.faults.iter().rfind(|(span, fault)| *fault == Fault::End(End::Stop) && span.from < start.from);
             let noted_ms =

@@ -12,11 +12,19 @@ struct World {
     expiry: Expiry,
     now_ms: u64,
     enabled: bool,
+    /// Whether this node owns [`NOT_OURS`] too.
+    owns_all: bool,
 }
 
 impl World {
     fn new(remove: bool) -> Self {
-        Self { registry: Registry::default(), expiry: Expiry::new(0, remove, None), now_ms: 0, enabled: true }
+        Self {
+            registry: Registry::default(),
+            expiry: Expiry::new(0, remove, None),
+            now_ms: 0,
+            enabled: true,
+            owns_all: false,
+        }
     }
 
     /// Creates a node that can ask other nodes about silent clients.
@@ -53,7 +61,8 @@ impl World {
         for _ in 0..ms / TICK_MS {
             self.now_ms += TICK_MS;
             beat(self.now_ms, &self.registry);
-            let expirations = self.expiry.tick(&self.registry, self.now_ms, self.enabled, &|name| name != NOT_OURS);
+            let expirations =
+                self.expiry.tick(&self.registry, self.now_ms, self.enabled, &|name| self.owns_all || name != NOT_OURS);
             log.extend(expirations.silent.into_iter().map(|key| (self.now_ms, "ask", key.ip.to_string())));
             for command in expirations.commands {
                 match command {
@@ -193,6 +202,22 @@ fn only_the_owner_uses_timeouts_below_the_defaults() {
     let limits = with_metadata(&[(BEAT_TIMEOUT_KEY, "2000"), (DELETE_TIMEOUT_KEY, "4000")]);
     world.put(key(NOT_OURS, "1.1.1.1"), limits);
     world.expect(60_000, &[(15_000, "unhealthy", "1.1.1.1"), (30_000, "expire", "1.1.1.1")]);
+}
+
+#[test]
+fn a_new_owner_asks_before_it_uses_a_short_timeout() {
+    for (is_answered, expected) in [(true, "ask"), (false, "unhealthy")] {
+        let mut world = World::member();
+        let address = key(NOT_OURS, "1.1.1.1");
+        world.put(address.clone(), with_metadata(&[(BEAT_TIMEOUT_KEY, "5000")]));
+        world.expect(8_000, &[]);
+        world.owns_all = true;
+        assert_eq!(world.run(4_200, |_, _| {}), [(12_050, "ask", "1.1.1.1".to_owned())]);
+        if is_answered {
+            world.registry.find(&address).unwrap().hear(11_000);
+        }
+        assert_eq!(world.run(4_000, |_, _| {})[0].1, expected);
+    }
 }
 
 #[test]
