@@ -54,7 +54,9 @@ impl Peers {
                 Err(Failure::Refused) => Link::Absent,
                 Err(Failure::Status(STRANGER, _)) => Link::Refuses { is_ready: self.is_ready(&address).await },
                 Err(Failure::Status(FOREIGN, _)) => {
-                    if !matches!(self.links.get(&address), Some(Link::Foreign { .. })) {
+                    // The successor of this node doesn't know it until it has asked a member that stays.
+                    let is_expected = !self.members.lists_itself() && !self.members.voters().contains(&address);
+                    if !is_expected && !matches!(self.links.get(&address), Some(Link::Foreign { .. })) {
                         tracing::error!(member = address, "the node at this address is not of this cluster");
                     }
                     Link::Foreign { is_ready: self.is_ready(&address).await }

@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::net::SocketAddr;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::PROPERTIES;
 use crate::cluster::trio::{Trio, serves};
-use crate::program::{execute, nacre};
+use crate::program::{execute, nacre, succeed};
 use crate::requests::{Requests, instance_target};
-use crate::server::{Server, name_members};
+use crate::server::{Server, free_port, name_members};
 use crate::wait::{require, wait_for_condition, wait_for_part, wait_until};
 
 const SERVICE: &str = "lost-majority";
@@ -122,4 +123,21 @@ fn members_that_a_repaired_node_does_not_list_stay_unready_and_keep_their_data()
     name_members(&trio.servers[0], &addresses);
     trio.start_again(&[0, 1, 2]);
     addresses.iter().for_each(|server| wait_for_listed(*server, &["10.7.0.1", "10.7.0.2"]));
+}
+
+/// The program of commit 9cf89833 has written this folder. Its member was removed from a cluster of three, and then killed.
+#[test]
+fn a_stored_dismissal_counts_and_keeps_its_data() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/dismissed/killed.tar.gz");
+    let mut server =
+        Server::stopped(&[], |home| drop(succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home))));
+    name_members(&server, &[server.address(), ([127, 0, 0, 1], free_port()).into()]);
+    server.restart_without_peers();
+    wait_for_part(LIMIT, "has gone on without this node", || server.fetch("/v1/console/health/readiness").text());
+    server.kill9();
+    let done = succeed(nacre().args(["store", "go-on-alone", "--home"]).arg(server.home()));
+    assert!(done.contains("begins a new one"), "{done}");
+    name_members(&server, &[server.address()]);
+    server.restart();
+    assert_eq!(server.fetch("/v1/cs/configs?dataId=kept&group=DEFAULT_GROUP").text(), "before");
 }
