@@ -126,6 +126,8 @@ pub(crate) fn start(app: &Arc<App>) {
             let has_straggler = signs.links.iter().flatten().filter_map(Link::pulse).any(|pulse| pulse.is_catching_up);
             app.commit.budget().has_straggler.store(has_straggler, Relaxed);
             let unfit = judge.look(&signs, looks * LOOK_MS);
+            let is_unreached = unfit.as_ref().is_some_and(|unfit| unfit.trouble == Trouble::Unreached);
+            app.consensus.iter().for_each(|group| group.note_unreached(is_unreached));
             let before = std::mem::replace(&mut *app.state().unfit.write(), unfit.clone());
             let serious = |unfit: Option<Unfit>| Some(unfit?.trouble).filter(|trouble| *trouble != Trouble::Starting);
             let (action, detail) = match (serious(before), serious(unfit)) {

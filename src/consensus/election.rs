@@ -5,8 +5,9 @@
 //! the leader too and would vote for this node. Raft calls this a pre-vote. It begins before openraft's own timeout
 //! ends, so it doesn't delay the replacement of a dead leader.
 //!
-//! A leader that can't store stops its heartbeats, provided that a majority of other members can store. They then elect
-//! one of themselves. The module `outcomes` finds the answers to the commands that were under way.
+//! A leader that can't store, or that the others can't reach, stops its heartbeats if a majority of other members can
+//! store. They then elect one of themselves.
+//! The module `outcomes` finds the answers to the commands that were under way.
 //!
 //! Nothing here waits for openraft's main task, because that task stands still while the disk hangs.
 
@@ -22,7 +23,7 @@ use tokio::time::Instant;
 
 use super::message::{GroupStatus, Request, Response};
 use super::types::{Id, Metrics, Position};
-use super::{Inner, Options, Running};
+use super::{Consensus, Inner, Options, Running};
 use crate::os::task::erased;
 
 /// A disk counts as hanging when a write takes this long.
@@ -35,12 +36,14 @@ pub(super) struct Contact {
     committed: Mutex<Option<Position>>,
 }
 
-/// The state of this node's disk, and what follows from it.
+/// The state of this node's disk and links, and what follows from it.
 #[derive(Default)]
 pub(super) struct Condition {
     /// Whether a write to the Raft log hangs or keeps failing.
     pub(super) log_hangs: AtomicBool,
     committer_hangs: AtomicBool,
+    /// Whether the other members can't connect to this node, so that they couldn't send it their commands.
+    is_unreached: AtomicBool,
     /// Whether this node is the leader and waits for the others to replace it.
     pub(super) hands_over: AtomicBool,
     /// Whether the leader's log contradicts entries that this node has applied.
@@ -98,10 +101,11 @@ async fn steer(inner: Arc<Inner>) {
     let is_leader = metrics.state == ServerState::Leader;
     raft.runtime_config().elect(!is_leader && inner.wins_pre_vote(&metrics).await);
     let is_able = |other: &GroupStatus| !other.cannot_store && !other.is_leaving;
-    let hands_over = is_leader && !inner.can_store() && inner.finds_majority(&metrics, BTreeSet::new(), is_able).await;
+    let hands_over = is_leader && !inner.can_lead() && inner.finds_majority(&metrics, BTreeSet::new(), is_able).await;
     raft.runtime_config().heartbeat(!hands_over);
     if !inner.condition.hands_over.swap(hands_over, Ordering::Relaxed) && hands_over {
-        tracing::warn!("this node can't store, so it lets another member lead the Raft group");
+        let lack = if inner.can_store() { "be reached" } else { "store" };
+        tracing::warn!("this node can't {lack}, so it lets another member lead the Raft group");
     }
 }
 
@@ -109,6 +113,13 @@ async fn steer(inner: Arc<Inner>) {
 fn is_majority(metrics: &Metrics, ids: &BTreeSet<Id>) -> bool {
     let sets = metrics.membership_config.membership().get_joint_config();
     sets.iter().all(|voters| voters.intersection(ids).count() * 2 > voters.len())
+}
+
+impl Consensus {
+    /// Notes whether the other members fail to connect to this node. Its own messages may still get answers then.
+    pub(crate) fn note_unreached(&self, is_unreached: bool) {
+        self.inner.condition.is_unreached.store(is_unreached, Ordering::Relaxed);
+    }
 }
 
 impl Running {
@@ -148,6 +159,10 @@ impl Inner {
         !self.condition.is_stuck() && !self.base.apply.has_failed() && !self.base.raft_log.budget().sits_out()
     }
 
+    fn can_lead(&self) -> bool {
+        self.can_store() && !self.condition.is_unreached.load(Ordering::Relaxed)
+    }
+
     /// Returns whether this node is a working leader, or has heard one so recently that it would refuse to vote.
     pub(super) async fn is_led(&self, metrics: &Metrics) -> bool {
         let lease = Duration::from_millis(self.options.election_ms.1);
@@ -165,8 +180,8 @@ impl Inner {
         if is_majority(metrics, &own) {
             return true;
         }
-        // A node that can't store lets the others go first. It may still be the only one with the latest entries.
-        let holds_back = !self.can_store() && !self.has_no_leader_for_long();
+        // A node that can't lead lets the others go first. It may still be the only one with the latest entries.
+        let holds_back = !self.can_lead() && !self.has_no_leader_for_long();
         if holds_back || self.is_led(metrics).await {
             return false;
         }

@@ -148,7 +148,11 @@ impl Inner {
         let own = self.group_status().await;
         let latest = others.values().chain([&own]).max_by_key(|one| one.last).unwrap_or(&own);
         let answers = |id: &Id| others.values().chain([&own]).any(|one| one.id == *id && one.lineage == own.lineage);
-        if latest.voters.contains(&own.id) && latest.voters.iter().all(answers) {
+        if others.values().any(|other| other.is_led) {
+            tracing::warn!(
+                "this node waits for the leader of its Raft group, which doesn't list it yet or can't reach it"
+            );
+        } else if latest.voters.contains(&own.id) && latest.voters.iter().all(answers) {
             tracing::warn!(
                 "persistent data can't be changed yet; all voters answer, but some still catch up or can't store"
             );

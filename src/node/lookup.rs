@@ -186,7 +186,15 @@ impl MemberLookup {
         if let Some(refusal) = self.members.refusal() {
             return tracing::warn!(target: "nacre::cluster", "the members are unchanged, because {refusal}");
         }
-        warn_if_unlisted(&self.members.own(), &named, &config.named_by);
+        if self.members.voters().is_empty() {
+            warn_if_unlisted(&self.members.own(), &named, &config.named_by);
+        } else if !self.members.lists_itself() {
+            let (own, list) = (self.members.own().address(), &config.named_by);
+            tracing::warn!(
+                target: "nacre::cluster",
+                "the address {own} of this node is not among the members in {list}, so it leaves the cluster if the others agree"
+            );
+        }
         if let Some(group) = &self.group {
             group.members_changed();
         }

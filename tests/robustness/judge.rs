@@ -280,7 +280,9 @@ impl Trial<'_> {
             return Ok(());
         }
         // A member can't tell a peer's unhealthy registration from an update, which leaves a presumption.
-        let is_unhealthy_anyway = !case.subject.is_healthy && !case.is_connected() && matches!(sign.act, Act::Put(..));
+        let before = Span::new(sign.span.from.saturating_sub(unhealthy_ms), sign.span.from - 1);
+        let stays_unhealthy = !case.subject.is_healthy || !case.signs().any(|earlier| before.contains(earlier.span));
+        let is_unhealthy_anyway = stays_unhealthy && !case.is_connected() && matches!(sign.act, Act::Put(..));
         if case.network.is_cluster()
             && is_unhealthy_anyway
             && self.timeline.run_at(read.to).from > case.history.begin_ms

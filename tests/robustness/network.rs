@@ -137,7 +137,10 @@ impl<'h> Network<'h> {
 
     /// Like [`keeps_majority`](Self::keeps_majority), and the member has had that long to notice the faults of its peers.
     pub(crate) fn has_majority(&self, node: usize, span: Span) -> bool {
-        self.keeps_majority(node, span) && self.quiet.cover(span.earlier_by(REUNION_MS))
+        let lately = span.earlier_by(REUNION_MS);
+        // A leader of 0.5.0 stays the leader when nobody can reach it.
+        let is_harmless = |old: usize| self.nodes[old].is_down(lately) || self.are_united(Group::of([node, old]), span);
+        self.keeps_majority(node, span) && self.quiet.cover(lately) && self.history.old_member.is_none_or(is_harmless)
     }
 
     /// Whether a node has to answer every request, and to accept valid changes unless its disk is full.
@@ -168,10 +171,16 @@ impl<'h> Network<'h> {
         let mut known = vec![Vec::new(); self.nodes.len()];
         known[node].extend((!is_passed_on).then(|| self.until_loss(node, change.to + 1)));
         let repaired_ms = self.all().filter_map(|one| self.repair(one, change.from)).min().unwrap_or(u64::MAX);
+        let mut learners: Vec<_> = self.all().map(|one| (one, self.roster.gone_from(one))).collect();
         for at_ms in (change.to + SPREAD_MS..self.history.end_ms).step_by(SLICE_MS as usize) {
             let now = Span::new(at_ms, at_ms);
             let knows = |times: &[Span], span| times.iter().any(|time| time.contains(span));
-            for learner in self.all() {
+            learners
+                .retain(|(one, gone_ms)| at_ms < *gone_ms && known[*one].last().is_none_or(|time| time.to < u64::MAX));
+            if learners.is_empty() {
+                break;
+            }
+            for (learner, _) in learners.iter().copied() {
                 let tells = |one: usize| {
                     let is_prompt = || (one == node && self.has_majority(one, now)) || !self.has_stray(now);
                     self.are_united(Group::of([one, learner]), now)

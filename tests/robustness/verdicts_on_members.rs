@@ -132,6 +132,14 @@ fn a_fault_only_excuses_the_member_that_has_it() {
 }
 
 #[test]
+fn only_an_earlier_release_may_lead_while_nobody_reaches_it() {
+    let refused = history(Configuration, 0, &cut(&[(1, 0), (2, 0)]), &[(40, 1, Put(2, Refused(String::new())))]);
+    for (old_member, rule) in [(None, Some(Recovers)), (Some(2), Some(Recovers)), (Some(0), None)] {
+        assert_breaks(&History { old_member, ..refused.clone() }, rule);
+    }
+}
+
+#[test]
 fn no_edit_of_the_list_excuses_a_loss() {
     let [alone, new, strangers] = [Group::of([0]), Group::of([0, 1, 3]), Group::of([3, 4])];
     let shrunk = &[(20, 0, List(alone)), (60, 1, List(alone)), (61, 2, List(alone)), (65, 0, Settled(alone))][..];
@@ -161,11 +169,12 @@ fn no_edit_of_the_list_excuses_a_loss() {
 
 #[test]
 fn only_an_unhealthy_registration_may_leave_a_presumption() {
-    let mut restarted =
-        history(BEATING, 0, &[(5, 1, KILL), (20, 1, Start)], &[(22, 1, Put(2, Done)), (23, 1, MISSING)]);
-    assert_breaks(&restarted, Some(Heals));
-    restarted.subjects[0].is_healthy = false;
-    assert_breaks(&restarted, None);
+    for (alive_s, is_healthy, rule) in [(20, true, Some(Heals)), (20, false, None), (0, true, None)] {
+        let mut restarted =
+            history(BEATING, alive_s, &[(5, 1, KILL), (20, 1, Start)], &[(22, 1, Put(2, Done)), (23, 1, MISSING)]);
+        restarted.subjects[0].is_healthy = is_healthy;
+        assert_breaks(&restarted, rule);
+    }
 }
 
 #[test]

@@ -1,9 +1,10 @@
-//! First one link of a member is cut, and then its other one.
+//! The links of one member are cut, one after the other or in one direction.
 
 use std::time::Duration;
 
 use super::clients::{Instance, each, lasting};
 use super::lan::{self, Lan};
+use super::raft::leader;
 use super::watch;
 use crate::requests::Requests;
 use crate::wait::wait_until;
@@ -47,4 +48,17 @@ fn a_member_is_fit_as_long_as_one_of_its_links_works() {
     expect(0, "GET", "console/health/readiness?lastResort=true", "OK");
     expect(0, "GET", "ns/instance/list?serviceName=db", "127.0.0.3");
     expect(1, "GET", "console/health/readiness", "OK");
+}
+
+#[test]
+fn a_leader_that_nobody_reaches_hands_over() {
+    if lan::scene().is_none() {
+        return lan::run("cluster::links::a_leader_that_nobody_reaches_hands_over", &["blocked"]);
+    }
+    let lan = Lan::start("");
+    let leader = leader(&lan.trio, &[0, 1, 2]);
+    lan.block_port(leader);
+    let follower = lan.trio.addresses()[(leader + 1) % 3];
+    follower.wait_for_status(SOON, "POST", "/v1/cs/configs?dataId=a&group=g&content=c", 200);
+    lan.trio.servers[leader].wait_for_output("this node can't be reached, so it lets another member lead");
 }
