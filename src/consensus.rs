@@ -55,7 +55,7 @@ mod tests;
 mod types;
 mod voters;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -101,6 +101,8 @@ pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
 /// refused.
 const WAITING: usize = 4_096;
+/// A removed voter stays a member for this many looks at the group, which take a second.
+const LINGERING_LOOKS: usize = 10;
 /// Time limit for closing the Raft log.
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 /// Error message for clients that have to wait until the Raft group has a leader. Nacos uses the same text.
@@ -155,6 +157,8 @@ struct Inner {
     may_be_succeeded: AtomicBool,
     /// The group that has gone on without this node, see `dismissal`.
     dismissed_by: Mutex<Option<group::Lineage>>,
+    /// Whether this node has seen in its own log that the group removes it.
+    is_removed: AtomicBool,
     /// Whether the node had a Raft log when it started.
     had_group: bool,
     caught_up: AtomicBool,
@@ -254,10 +258,11 @@ impl Consensus {
         let base = Base { id, apply, outcomes, registry, raft_log, network, config, dir: options.dir.clone() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
-        running.show_to(&members, &options);
+        running.show_to(&members, &options, &mut VecDeque::new());
         let inner = Inner {
             had_group: running.log.last().is_some(),
             dismissed_by: Mutex::new(dismissed_by),
+            is_removed: AtomicBool::new(false),
             options,
             members,
             base,
@@ -529,7 +534,9 @@ impl Base {
 impl Running {
     /// Tells `members` the voters, and the [identity](crate::cluster::peer::identity) of the cluster. A node without
     /// entries may still join any group, so it has none.
-    fn show_to(&self, members: &Members, options: &Options) {
+    ///
+    /// `recent` has the voters of the latest calls. A removed one stays a member until its last changes have arrived.
+    fn show_to(&self, members: &Members, options: &Options, recent: &mut VecDeque<Vec<String>>) {
         members.set_identity(self.log.last().and(self.network.lineage.0.first().copied()));
         let metrics = self.metrics(options);
         let group = metrics.membership_config.membership();
@@ -538,7 +545,9 @@ impl Running {
         let is_at_home = group.get_node(&metrics.id).is_some_and(|node| *node.addr == *self.network.own);
         let counts = is_at_home || metrics.current_leader.is_some() || !members.voters().is_empty();
         let addresses = group.voter_ids().filter_map(|id| Some(self.network.address_of(id, group.get_node(&id)?)));
-        members.set_voters(addresses.filter(|_| counts).collect());
+        recent.push_front(addresses.filter(|_| counts).collect());
+        recent.truncate(LINGERING_LOOKS);
+        members.set_voters(recent.iter().flatten().cloned().collect());
     }
 
     /// Stops openraft and waits until it no longer writes to the disk.

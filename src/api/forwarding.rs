@@ -286,8 +286,12 @@ async fn send(
         if members.state(owner) == Some(State::Suspicious) || peers.links.is_to_avoid(owner) {
             return None;
         }
-        let permit = peers.forward_permit(owner)?;
         let (heard, is_nacre) = (members.heard(owner), members.is_nacre(owner));
+        // A voter that has not reported itself yet would be taken for a Nacos node, and send no receipt.
+        if !is_nacre && members.voters().contains(&**owner) {
+            return None;
+        }
+        let permit = peers.forward_permit(owner)?;
         let outgoing = encode(is_nacre.then(|| Marks { stamp: admitted.stamp(), applied_index: applied_index(app) }))?;
         let failure = match peers.forward(permit, outgoing).await {
             Ok(answer) => return Some((answer, owner.clone(), is_nacre)),

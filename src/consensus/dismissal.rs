@@ -1,14 +1,17 @@
 //! Notices that the cluster has gone on without this node, which is then *dismissed*.
 //!
-//! Either the group has removed the node, or an operator has replaced the group with a successor. Nobody sends such a node
-//! anything, so it finds out from the answers to its own questions. It then serves no clients until it hears a leader
-//! again, and keeps its data. The finding is stored, because the nodes of a replaced group could otherwise elect a
-//! leader at their next start.
+//! Either the group has removed the node, or an operator has replaced the group with a successor. A running node sees the
+//! beginning of its removal in its log. Any other finds out from the answers to its own questions. It then serves no clients
+//! until it hears a leader again, and keeps its data.
+//!
+//! The answer is stored, because the nodes of a replaced group could otherwise elect a leader at their next start.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use super::group::Lineage;
 use super::message::GroupStatus;
+use super::types::Metrics;
 use super::{Consensus, Inner};
 
 pub(crate) const DISMISSED: &str =
@@ -17,7 +20,8 @@ pub(crate) const DISMISSED: &str =
 impl Consensus {
     /// Whether the cluster has gone on without this node. A node that runs alone only serves to look into its data.
     pub(crate) fn is_dismissed(&self) -> bool {
-        self.inner.dismissed_by.lock().is_some() && !self.inner.members.is_single
+        (self.inner.is_removed.load(Ordering::Acquire) || self.inner.dismissed_by.lock().is_some())
+            && !self.inner.members.is_single
     }
 }
 
@@ -25,6 +29,19 @@ impl Inner {
     /// Whether this node knows that the group `lineage` has a successor.
     pub(super) fn is_succeeded(&self, lineage: &Lineage) -> bool {
         self.dismissed_by.lock().as_ref().is_some_and(|group| group.succeeds(lineage))
+    }
+
+    /// Looks whether the group is removing this node. Removed nodes could otherwise confirm each other's changes.
+    pub(super) fn note_removal(&self, metrics: &Metrics) {
+        let group = metrics.membership_config.membership();
+        let is_removed = match group.get_joint_config().as_slice() {
+            [] => false,
+            [old, .., new] if old.contains(&metrics.id) => !new.contains(&metrics.id),
+            _ => group.get_node(&metrics.id).is_none(),
+        };
+        // One of two members only gives up its vote until its next start.
+        let counts = self.caught_up.load(Ordering::Acquire) && !self.is_leaving.load(Ordering::Acquire);
+        self.is_removed.store(is_removed && counts, Ordering::Release);
     }
 
     /// Learns from the members that follow a leader, while this node hears none. It talks to their peers too,

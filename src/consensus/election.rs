@@ -11,7 +11,7 @@
 //!
 //! Nothing here waits for openraft's main task, because that task stands still while the disk hangs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -79,14 +79,16 @@ pub(super) async fn run(inner: Arc<Inner>) {
     let pause = Duration::from_millis(inner.options.heartbeat_ms.div_ceil(2));
     let (mut log, mut committer) = (Standstill::default(), Standstill::default());
     let mut steering = JoinSet::new();
+    let mut voters = VecDeque::new();
     while !inner.stopped.load(Ordering::Acquire) {
-        inner.running.try_read().iter().for_each(|one| one.show_to(&inner.members, &inner.options));
+        inner.running.try_read().iter().for_each(|one| one.show_to(&inner.members, &inner.options, &mut voters));
         let seen = inner.running.try_read().ok().map(|one| (one.metrics(&inner.options), one.log.current_write()));
         let (metrics, write) = seen.unzip();
         let condition = &inner.condition;
         condition.log_hangs.store(log.is_too_long(write.flatten(), pause), Ordering::Relaxed);
         condition.committer_hangs.store(committer.is_too_long(inner.base.apply.turns(), pause), Ordering::Relaxed);
         inner.note_leader(metrics.as_ref());
+        metrics.iter().for_each(|metrics| inner.note_removal(metrics));
         // Steering may wait for other members, which must not hold up the checks above.
         if steering.is_empty() || steering.try_join_next().is_some() {
             steering.spawn(erased(steer(inner.clone())));

@@ -35,7 +35,8 @@ impl Consensus {
         let is_listed = inner.members.lists_itself() || inner.members.is_alone();
         let is_needed = || {
             let voters = self.state().map(|state| state.voters).unwrap_or_default();
-            let votes = voters.iter().any(|voter| **voter == *inner.base.network.own) && !self.is_dismissed();
+            let votes =
+                voters.iter().any(|voter| **voter == *inner.base.network.own) && inner.dismissed_by.lock().is_none();
             votes && (voters.len() == 2 || (voters.len() > 2 && !is_listed))
         };
         inner.is_leaving.store(true, Ordering::Release);

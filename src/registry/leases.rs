@@ -152,6 +152,13 @@ impl Registry {
         member_of(row).and_then(|member| Some(self.leases.peers.read().get(&member)?.renewed_ms)).unwrap_or(0)
     }
 
+    /// Like [`renewed_ms`](Self::renewed_ms), but 0 while the member of this row answers, and can speak for itself.
+    pub(crate) fn last_word_ms(&self, row: &Instance) -> u64 {
+        let peers = self.leases.peers.read();
+        let silent = member_of(row).and_then(|member| peers.get(&member)).filter(|peer| !peer.is_in_touch);
+        silent.map_or(0, |peer| peer.renewed_ms)
+    }
+
     /// Whether all peers count pulses, so that they need no reports about connected clients.
     pub(crate) fn is_quiet(&self) -> bool {
         let peers = self.leases.peers.read();

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use crate::case::{Case, Deed, PROBE_MS, SETTLED_MS};
+use crate::episodes::MEMBERS;
 use crate::history::{
     Act, Answer, Complaint, Event, Group, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
 };
@@ -402,8 +403,11 @@ impl Trial<'_> {
         {
             return false;
         }
-        // A restarted member may get a stale copy, and gives that a whole timeout unless a peer knows better.
-        let run = Span::new(self.timeline.run_at(read.to).from, gone.from);
+        // A new or restarted member may get a stale copy, and gives that a whole timeout unless a peer knows better.
+        let first_read =
+            case.subject.events.iter().find(|one| one.node == self.node && matches!(one.act, Act::Read(..)));
+        let joined_ms = first_read.filter(|_| self.node >= MEMBERS).map_or(0, |first| first.span.from);
+        let run = Span::new(self.timeline.run_at(read.to).from.max(joined_ms), gone.from);
         let is_young =
             self.timeline.awake_ms(run) <= MEMBER_LOST_MS && !case.network.lacks_nobody(Span::new(run.from, run.from));
         if is_young && !case.network.lacks_nobody(read) {

@@ -144,6 +144,7 @@ fn no_edit_of_the_list_excuses_a_loss() {
     let [alone, new, strangers] = [Group::of([0]), Group::of([0, 1, 3]), Group::of([3, 4])];
     let shrunk = &[(20, 0, List(alone)), (60, 1, List(alone)), (61, 2, List(alone)), (65, 0, Settled(alone))][..];
     let replaced = &[(20, 2, List(new)), (21, 0, List(new)), (60, 3, Start), (65, 0, Settled(new))][..];
+    let late = &[(20, 3, List(new)), (21, 3, Start), (60, 0, List(new)), (65, 0, Settled(new))][..];
     let ends = [(20, 1, KILL), (20, 2, KILL), (22, 0, KILL), (23, 0, GoOnAlone), (24, 0, Start)];
     let repaired = &[&ends[..], &[(25, 0, Settled(alone)), (30, 1, Start), (30, 2, Start)]].concat();
     let no = || Refused(String::new());
@@ -156,6 +157,7 @@ fn no_edit_of_the_list_excuses_a_loss() {
         (Some(Recovers), Configuration, 0, replaced, &[(40, 2, Put(2, no()))]),
         (None, Configuration, 0, replaced, &[(90, 2, Put(2, no()))]),
         (Some(Kept), Configuration, 0, replaced, &[(61, 3, MISSING)]),
+        (None, GRPC, 29, late, &[(30, 0, Died), (61, 3, MISSING), (63, 3, THERE)]),
         (Some(Recovers), Configuration, 0, &[(20, 0, List(strangers))], &[(21, 0, Put(2, no()))]),
         (None, Configuration, 0, repaired, &[(19, 1, Put(2, Done)), (60, 0, THERE)]),
         (Some(Kept), Configuration, 0, repaired, &[(10, 1, Put(2, Done)), (60, 0, THERE)]),

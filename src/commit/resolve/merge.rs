@@ -285,12 +285,13 @@ impl Merger<'_> {
         let timeout_ms = slot.with(Instance::beat_timeout_ms);
         let healing_ms = healing_ms(&found, reported_ms, heard_ms);
         self.steps.extend(self.revival(&found, &slot.instance(), healing_ms));
+        let vouched_ms = self.registry.last_word_ms(&slot.instance()).max(self.registry.silent_since_ms());
         if reported_ms >= slot.last_beat_ms() + SAME_BEAT_MS {
             self.steps.push(Step::RecordBeat(slot, reported_ms));
         }
         let agrees = match health {
             Some(true) => self.is_recent(healing_ms, timeout_ms),
-            Some(false) => !self.is_recent(heard_ms.max(self.registry.silent_since_ms()), timeout_ms),
+            Some(false) => !self.is_recent(heard_ms.max(vouched_ms), timeout_ms),
             None => false,
         };
         if agrees {

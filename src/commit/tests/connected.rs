@@ -175,6 +175,19 @@ fn a_recent_pulse_outweighs_the_expiry_on_a_third_member() {
 }
 
 #[test]
+fn the_last_pulse_of_a_silent_member_outweighs_the_bad_health_on_a_third_one() {
+    for (ago_ms, stays_healthy) in [(4_000, true), (20_000, false)] {
+        let mut members = Members::new();
+        members.1 += 200_000;
+        members.run(1, Command::TurnUnhealthy { key: key_at("a"), last_beat_ms: 0 });
+        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(None), members.1 - ago_ms);
+        members.0[2].note_pulse(HOLDER as u32, PulseResult::Silent, members.1);
+        members.send(1, 2);
+        assert_eq!(members.0[2].fact(&key_at("a")).unwrap().healthy, stays_healthy);
+    }
+}
+
+#[test]
 fn an_unhealthy_registration_through_a_peer_ends_a_presumption() {
     let mut members = Members::new();
     let slot = members.0[1].find(&key_at("a")).unwrap();

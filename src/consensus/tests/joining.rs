@@ -146,10 +146,25 @@ async fn lost_members_found_no_second_group_after_a_repair() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn removed_nodes_stop_serving_while_the_others_still_listen_to_them() {
+    for stays in ALL {
+        let world = World::with_real_limits().with_group().await;
+        world.until("all have caught up", |world| ALL.iter().all(|node| world.group(*node).has_caught_up())).await;
+        world.list(&[stays]);
+        let knows = |world: &World, node: usize| world.group(stays).inner.members.knows(&address(node));
+        let is_over = |world: &World| {
+            let gone = without(&ALL, stays).into_iter().filter(|node| !knows(world, *node));
+            gone.inspect(|node| assert!(world.group(*node).is_dismissed(), "node {node}")).count() == 2
+        };
+        world.until("both are gone", is_over).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_removed_node_that_goes_on_alone_replaces_no_data() {
     let mut world = World::with_real_limits().with_group().await;
     world.list(&[1, 2]);
-    world.until("it knows of its removal", |world| world.group(3).is_dismissed()).await;
+    tokio::time::sleep(Duration::from_secs(10)).await;
     world.write_soon(1).await;
     world.kill(3);
     world.let_go_on_alone(3);
