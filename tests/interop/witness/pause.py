@@ -1,8 +1,10 @@
 """A part of the story of gRPC clients: their process stands still, as in a blocking call or a garbage collection.
 
 The server counts a silence from a client's last message, which is usually a health check some seconds before the
-pause. So the clients register one second apart, and the pause meets each at another point of its rhythm. A silence can thus exceed
-25 s. The instances outlast it because their ports accept connections, as those of a busy process do.
+pause. So the clients register one second apart, and the pause meets each at another point of its rhythm.
+
+A silence can thus exceed 25 s. The instances outlast it because their ports accept connections, as those of a busy
+process do.
 """
 
 import asyncio
