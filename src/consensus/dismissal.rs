@@ -39,7 +39,7 @@ impl Inner {
             [old, .., new] if old.contains(&metrics.id) => !new.contains(&metrics.id),
             _ => group.get_node(&metrics.id).is_none(),
         };
-        // One of two members only gives up its vote until its next start.
+        // A node that is stopping or has just started may only lack its vote because it has stepped aside.
         let counts = self.caught_up.load(Ordering::Acquire) && !self.is_leaving.load(Ordering::Acquire);
         self.is_removed.store(is_removed && counts, Ordering::Release);
     }

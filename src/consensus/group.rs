@@ -219,7 +219,7 @@ impl Inner {
                         "an operator has let another member go on alone while this node was away; this node keeps its data, \
                          and serves no clients until that member lists it"
                     );
-                    // A new instance is no leader.
+                    // This node may lead the old group. A restart of openraft ends that.
                     self.renew_instance().await;
                 }
                 return false;
@@ -228,7 +228,7 @@ impl Inner {
                 "an operator has let another member go on alone while this node was away; this node joins the new group \
                  and gives up changes that only the old group has"
             );
-            // The voters of the old group end with its log.
+            // Without its log this node knows no voters, and it must go on talking to the new group.
             self.members.set_guests(others.keys().cloned().collect());
         }
         self.restart_log(own, lineage, None).await;

@@ -54,7 +54,7 @@ pub(super) async fn run(consensus: Consensus) {
         if metrics.current_leader.is_some() {
             inner.end_dismissal().await;
         }
-        // A member that fails this one may have gone on alone, and the leader may not reach it.
+        // A follower also asks while its requests to a peer fail. That peer may have gone on alone, unknown to the leader.
         let misses_peer = consensus.has_caught_up() && inner.members.counted().iter().any(|peer| peer.failures > 0);
         if leads || metrics.current_leader.is_none() || misses_peer || inner.may_be_succeeded.load(Ordering::Acquire) {
             let others = inner.ask_all().await;
@@ -73,6 +73,7 @@ pub(super) async fn run(consensus: Consensus) {
                 inner.update_voters(&others).await;
             }
         }
+        // A follower needs no guests once its own log names both the leader and itself.
         let has = |id: Id| metrics.membership_config.membership().get_node(&id).is_some();
         if !leads && metrics.current_leader.is_some_and(has) && has(metrics.id) {
             inner.members.set_guests(BTreeSet::new());
