@@ -338,6 +338,13 @@ impl Push {
         counts.into_iter().collect()
     }
 
+    /// Whether all subscribers of `service` have its latest list. A change passes several threads on its way, and
+    /// this may miss it for a moment between two of them.
+    pub(crate) fn has_delivered(&self, service: &ServiceKey) -> bool {
+        let has_changed = self.0.changed.lock().contains(service);
+        !has_changed && self.0.streams.has_delivered(service) && self.state().has_delivered(service)
+    }
+
     /// Returns the numbers that the API and the metrics show about pushes. Only `subscriptions` leaves out gRPC.
     pub fn counters(&self) -> Counters {
         self.0.streams.deliveries.counters_with(self.state().counters())

@@ -3,9 +3,10 @@
 //! The owner has the node's folder, so it needs no login. Its calls come through a pipe and not through a port, which
 //! lets them work during every [fault](crate::model::fault).
 
+pub(crate) mod delivery;
 pub(crate) mod recovery;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use crate::model::command::{Command, Patch};
 use crate::model::configuration::{Condition, Key, Kind};
 use crate::model::lifetime::Lifetime;
 use crate::model::plural::counted;
-use crate::model::tie::full_name;
+use crate::model::tie::{Subject, full_name};
 use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
 };
@@ -69,6 +70,17 @@ pub(crate) struct Asked {
     subscribers: Option<usize>,
 }
 
+/// A configuration whose listeners the owner expects.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Listened {
+    data_id: String,
+    group: Option<String>,
+    namespace: Option<String>,
+    /// The least number of listeners in the whole cluster. The default is 1.
+    count: Option<usize>,
+}
+
 /// An instance as the owner sees it.
 #[derive(Serialize)]
 pub(crate) struct Found {
@@ -106,8 +118,12 @@ fn service_key(namespace: &Option<String>, group: &Option<String>, name: &str) -
     Ok(ServiceKey::new(given_or(namespace, DEFAULT_NAMESPACE), &grouped))
 }
 
+fn configuration_key(namespace: &Option<String>, group: &Option<String>, data_id: &str) -> Result<Key> {
+    Ok(Key::new(given_or(namespace, ""), given_or(group, DEFAULT_GROUP), data_id)?)
+}
+
 pub(crate) async fn publish(app: &App, text: Text) -> Result<()> {
-    let key = Key::new(given_or(&text.namespace, ""), given_or(&text.group, DEFAULT_GROUP), &text.data_id)?;
+    let key = configuration_key(&text.namespace, &text.group, &text.data_id)?;
     let kind = text.r#type.unwrap_or_else(|| Kind::of_file(&text.data_id));
     let by = Publisher { admitted: admitted(), peer: ADDRESS, address: ADDRESS, named_user: Some(AUTHOR.into()) };
     let publication = Publication { key, text: text.content, kind, details: Metadata::default() };
@@ -150,10 +166,13 @@ impl Asked {
 
 /// Returns all instances of a service in the order of their addresses.
 pub(crate) fn instances(app: &App, asked: &Asked) -> Result<Vec<Found>> {
-    let key = asked.key()?;
+    Ok(instances_of(app, &asked.key()?))
+}
+
+fn instances_of(app: &App, key: &ServiceKey) -> Vec<Found> {
     let mut found = Vec::new();
-    for (slot, instance) in app.registry.find_service(&key).iter().flat_map(|service| lists::list(service, "")) {
-        let InstanceKey { cluster, ip, port, ephemeral, .. } = slot.key(&key);
+    for (slot, instance) in app.registry.find_service(key).iter().flat_map(|service| lists::list(service, "")) {
+        let InstanceKey { cluster, ip, port, ephemeral, .. } = slot.key(key);
         let pairs = instance.metadata.iter().flat_map(Metadata::iter);
         found.push(Found {
             ip: ip.to_string(),
@@ -167,14 +186,14 @@ pub(crate) fn instances(app: &App, asked: &Asked) -> Result<Vec<Found>> {
         });
     }
     found.sort_by(|a, b| (&a.ip, a.port, &a.cluster).cmp(&(&b.ip, b.port, &b.cluster)));
-    Ok(found)
+    found
 }
 
 /// Returns the instances that are healthy and enabled, if the service is as expected. Otherwise the error says what is
 /// there instead.
 pub(crate) async fn expect(app: &App, asked: &Asked) -> Result<Vec<Found>> {
     let (key, mut found) = (asked.key()?, instances(app, asked)?);
-    let usable = found.iter().filter(|one| one.lack().is_empty()).count();
+    let usable = found.iter().filter(|one| one.is_usable()).count();
     if let Some(count) = asked.count.filter(|count| *count != usable) {
         let instead = if found.is_empty() { other_services(app, &key) } else { listed(found.iter().map(Found::named)) };
         return Err(Error::Refused(format!(
@@ -189,11 +208,33 @@ pub(crate) async fn expect(app: &App, asked: &Asked) -> Result<Vec<Found>> {
             return Err(Error::Refused(format!("{} has {}, not {wanted}", named(&key), counted(there, "subscriber"))));
         }
     }
-    found.retain(|one| one.lack().is_empty());
+    found.retain(Found::is_usable);
     Ok(found)
 }
 
+/// Fails unless a configuration has enough listeners. The error names what else the clients of this node listen to.
+pub(crate) async fn expect_listeners(app: &App, asked: &Listened) -> Result<()> {
+    let key = configuration_key(&asked.namespace, &asked.group, &asked.data_id)?;
+    let wanted = asked.count.unwrap_or(1);
+    let there = survey::ask_peers(app, Question::Listeners(key.clone())).await.join(app).listeners.len();
+    if there >= wanted {
+        return Ok(());
+    }
+    let mut others: BTreeSet<_> = recovery::ties(app).into_iter().map(|tie| tie.subject).collect();
+    others.retain(|subject| subject.is_listener() && *subject != Subject::listener(&key));
+    let name = full_name(key.namespace(), key.group(), key.data_id());
+    let mut reason = format!("{name} has {}, not {wanted}", counted(there, "listener"));
+    if !others.is_empty() {
+        reason += &format!("; there is {}", listed(others.iter().map(Subject::to_string)));
+    }
+    Err(Error::Refused(reason))
+}
+
 impl Found {
+    fn is_usable(&self) -> bool {
+        self.enabled && self.healthy
+    }
+
     fn lack(&self) -> &'static str {
         match (self.enabled, self.healthy) {
             (false, _) => " (disabled)",

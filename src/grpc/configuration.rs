@@ -14,10 +14,12 @@ use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::configurations::{may, read, variants};
 use crate::api::current::Standing;
+use crate::api::owner::recovery;
 use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::variant::{Reader, TAG_LABEL, name_for_tag};
 use crate::model::configuration::{Key, Kind};
+use crate::model::tie::Subject;
 use crate::push::listeners::Listener;
 use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::{self, Listened, Request};
@@ -96,8 +98,10 @@ impl Grpc {
         let tag = call.request.tag();
         let found = read(&self.app, (&call.admitted, call.client.asker()), &key, tag, || call.reader())?;
         // What a client reads for a tag says nothing about the text that it listens to.
-        let note_read =
-            |md5: &str| client.listener().filter(|_| tag.is_none()).inspect(|listener| listener.note_read(&key, md5));
+        let note_read = |md5: &str| {
+            recovery::note_answer(&self.app, || Subject::listener(&key));
+            client.listener().filter(|_| tag.is_none()).inspect(|listener| listener.note_read(&key, md5));
+        };
         let Some(found) = found else {
             note_read("");
             return Ok(call.answer(typed_failure(call.answer_kind, call.id, NOT_FOUND, "config data not exist")));

@@ -9,7 +9,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::api::owner::recovery::{self, Roll};
+use crate::api::owner::delivery;
+use crate::api::owner::recovery::{self, NOTHING_AWAITED, Roll};
 use crate::api::{App, age, owner, settled};
 use crate::error::{Error, Result};
 use crate::model::fault::Fault;
@@ -41,10 +42,12 @@ pub(crate) enum Verb {
     RollCall,
     Recovered,
     Connected,
+    Listeners,
+    Delivered,
 }
 
 /// The verbs with their names, and whether they have an argument.
-pub(crate) const VERBS: [(&str, Verb, bool); 18] = [
+pub(crate) const VERBS: [(&str, Verb, bool); 20] = [
     ("stop", Verb::Stop, false),
     ("hang", Verb::Hang, false),
     ("slow", Verb::Slow, true),
@@ -63,6 +66,8 @@ pub(crate) const VERBS: [(&str, Verb, bool); 18] = [
     ("roll-call", Verb::RollCall, false),
     ("recovered", Verb::Recovered, true),
     ("connected", Verb::Connected, true),
+    ("listeners", Verb::Listeners, true),
+    ("delivered", Verb::Delivered, true),
 ];
 
 impl Verb {
@@ -130,7 +135,15 @@ impl Controls {
                 return Ok(json!({"ties": recovery::ties(app)}));
             }
             Verb::Connected => return Ok(json!({"connected": recovery::is_connected(app, &read(argument)?)?})),
-            Verb::Recovered => return Ok(json!({"back": recovery::check(app, read(argument)?)?})),
+            Verb::Recovered => {
+                let back = recovery::check(app, read(argument)?)?;
+                if back.is_empty() {
+                    return Ok(json!({"back": back, "warning": NOTHING_AWAITED}));
+                }
+                return Ok(json!({"back": back}));
+            }
+            Verb::Listeners => owner::expect_listeners(app, &read(argument)?).await?,
+            Verb::Delivered => return Ok(json!(delivery::check(app, &read(argument)?).await?)),
         }
         Ok(json!({}))
     }

@@ -197,6 +197,7 @@ impl State {
         let before = match self.subscriptions.get_mut(service, &target.key) {
             Some(subscription) => {
                 subscription.is_too_large = bytes.is_none();
+                subscription.lacks_list = true;
                 std::mem::replace(&mut subscription.unacknowledged, number)
             }
             None => None,
@@ -210,6 +211,11 @@ impl State {
             }
             None => self.unacknowledged.given_up += 1,
         }
+    }
+
+    /// Whether all subscribers of `service` have acknowledged its latest change, or have asked for the list since.
+    pub(super) fn has_delivered(&self, service: &ServiceKey) -> bool {
+        !self.throttle.holds_back(service) && self.subscriptions.of(service).all(|one| !one.lacks_list)
     }
 
     /// Returns true if this node still waits for the acknowledgement of a datagram. The result is false if the datagram

@@ -106,6 +106,8 @@ struct TopicState {
     awaited: Option<u64>,
     /// While the list is withheld, this is the time of the next attempt.
     retry_ms: Option<u64>,
+    /// Whether the client has acknowledged the last list that was sent.
+    is_acknowledged: bool,
 }
 
 impl OutboxState {
@@ -179,6 +181,7 @@ impl Outbox {
         let mut state = self.state.lock();
         let Some(of_topic) = state.topics.get_mut(topic) else { return false };
         of_topic.retry_ms = None;
+        of_topic.is_acknowledged = false;
         let earlier = of_topic.awaited.replace(message);
         earlier.and_then(|earlier| state.awaited.remove(&earlier));
         state.awaited.insert(message, (topic.clone(), deliveries.begin()));
@@ -187,18 +190,25 @@ impl Outbox {
 
     /// Records that the client has acknowledged the message with this number.
     pub fn acknowledged(&self, message: u64) {
-        if let Some((_, delivery)) = self.take_awaited(message) {
+        if let Some((_, delivery)) = self.take_awaited(message, true) {
             delivery.acknowledge();
         }
     }
 
+    /// Whether the client has acknowledged a list for `topic`, and no other one is due or withheld.
+    fn has_list(&self, topic: &Topic) -> bool {
+        let state = self.state.lock();
+        state.topics.get(topic).is_none_or(|one| one.is_acknowledged && one.due.is_none() && one.retry_ms.is_none())
+    }
+
     /// Stops waiting for the acknowledgement of a message. Returns the subscription that the message was about, or
     /// `None` if nobody waits for this acknowledgement.
-    fn take_awaited(&self, message: u64) -> Option<(Arc<Topic>, Delivery)> {
+    fn take_awaited(&self, message: u64, is_acknowledged: bool) -> Option<(Arc<Topic>, Delivery)> {
         let mut state = self.state.lock();
         let (topic, delivery) = state.awaited.remove(&message)?;
         if let Some(of_topic) = state.topics.get_mut(&topic) {
             of_topic.awaited = None;
+            of_topic.is_acknowledged = is_acknowledged;
         }
         Some((topic, delivery))
     }
@@ -337,6 +347,16 @@ impl Streams {
         !has_changes && state.throttle.is_empty() && state.new.is_empty() && state.withheld.is_empty()
     }
 
+    /// Whether all subscribers of `service` have acknowledged a list with its latest change. The answer to a
+    /// subscription doesn't count, because a Java client may ignore it.
+    pub(super) fn has_delivered(&self, service: &ServiceKey) -> bool {
+        let has_changed = self.changed.lock().contains(service);
+        let state = self.state.lock();
+        let Some(subscribers) = state.services.get(service) else { return true };
+        let has_list = |one: &Subscriber| one.topics.iter().all(|(_, topic)| one.outbox.has_list(topic));
+        !has_changed && !state.throttle.holds_back(service) && subscribers.values().all(has_list)
+    }
+
     /// Fills the outboxes with everything that is due at `now_ms`.
     pub fn tick(&self, now_ms: u64) {
         let changed = std::mem::take(&mut *self.changed.lock());
@@ -359,7 +379,7 @@ impl Streams {
         }
         while let Some((_, outbox, message)) = state.sent.pop_front_if(|(until_ms, ..)| *until_ms <= now_ms) {
             let Some(outbox) = outbox.upgrade() else { continue };
-            if let Some((topic, _)) = outbox.take_awaited(message) {
+            if let Some((topic, _)) = outbox.take_awaited(message, false) {
                 outbox.add(&topic);
             }
         }

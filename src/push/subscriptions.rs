@@ -69,6 +69,8 @@ pub struct ActiveSubscription {
     is_stored: bool,
     /// Whether the last list was too large for a datagram.
     pub(super) is_too_large: bool,
+    /// Whether the client has neither acknowledged the last datagram nor asked for the list since.
+    pub(super) lacks_list: bool,
     /// Who has last asked for the list. A restored subscription has no proof, because none is stored.
     pub(super) proof: Option<Proof>,
 }
@@ -186,6 +188,7 @@ impl Subscriptions {
                 is_unheard: false,
                 is_stored,
                 is_too_large: false,
+                lacks_list: false,
                 proof: None,
             },
         );
@@ -206,6 +209,7 @@ impl Subscriptions {
                     is_unheard: true,
                     is_stored: true,
                     is_too_large: false,
+                    lacks_list: false,
                     proof: None,
                 },
             );
@@ -255,6 +259,11 @@ impl Subscriptions {
         self.services.contains_key(service)
     }
 
+    /// Returns the subscriptions of one service.
+    pub(super) fn of(&self, service: &ServiceKey) -> impl Iterator<Item = &ActiveSubscription> {
+        self.services.get(service).into_iter().flat_map(|of| of.all.values())
+    }
+
     /// Iterates over the subscriptions of all services.
     pub fn iter(&self) -> impl Iterator<Item = (&ServiceKey, &SubscriberKey, &ActiveSubscription)> {
         self.services.iter().flat_map(|(service, of)| of.all.iter().map(move |(key, one)| (service, &**key, one)))
@@ -281,6 +290,7 @@ impl Subscriptions {
         let one = self.get_mut(service, key)?;
         one.heard_ms = now_ms;
         one.is_unheard = false;
+        one.lacks_list = false;
         Some(one)
     }
 

@@ -51,6 +51,11 @@ impl Throttle {
         true
     }
 
+    /// Whether a change of `service` waits for the end of a pause.
+    pub(super) fn holds_back(&self, service: &ServiceKey) -> bool {
+        self.pauses.get(service).is_some_and(|pause| pause.changed)
+    }
+
     /// Whether no service is in a pause.
     pub(super) fn is_empty(&self) -> bool {
         self.pauses.is_empty()

@@ -1,6 +1,7 @@
 //! A node that another program owns: `--owned` and `--forget-instances`.
 
 mod calls;
+mod delivery;
 mod faults;
 mod node;
 mod recovery;

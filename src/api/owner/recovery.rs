@@ -13,18 +13,23 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use super::{given_or, listed, service_key};
+use super::{configuration_key, listed, service_key};
 use crate::api::App;
 use crate::api::survey::clients::connections;
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
+use crate::model::fault::Fault;
 use crate::model::lifetime::Lifetime;
 use crate::model::tie::{self, Subject, Tie};
-use crate::model::{DEFAULT_GROUP, Instance, InstanceKey, ServiceKey};
+use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::push::life_ms;
 
 /// An HTTP client whose next request is this many ms overdue has given up its subscription or listener.
 const OVERDUE_MS: u64 = 5_000;
+
+/// The warning about a recovery in which no client had anything.
+pub(crate) const NOTHING_AWAITED: &str = "no client had an instance, a subscription or a listener before the fault, so \
+                                          this recovery proves nothing; wait for your application first";
 
 /// What an owned node has heard from its HTTP clients.
 #[derive(Default)]
@@ -33,6 +38,8 @@ pub(crate) struct Roll {
     entries: Mutex<BTreeMap<(Subject, String), Entry>>,
     /// The size of `entries` after the ended ones were last removed. That happens again when it has doubled.
     kept: AtomicUsize,
+    /// The time in ms at which the last answer that `slow` delays arrives, for each subject. It includes gRPC.
+    late_answers: Mutex<BTreeMap<Subject, u64>>,
 }
 
 #[derive(Clone, Copy)]
@@ -86,7 +93,23 @@ pub(in crate::api) fn note_instance(app: &App, key: impl FnOnce() -> InstanceKey
 pub(in crate::api) fn note_subscriber(app: &App, service: &ServiceKey, address: impl FnOnce() -> String) {
     if let Some(roll) = app.state().roll.get() {
         roll.note(app, Subject::subscriber(service), address(), life_ms(&app.switches()) + OVERDUE_MS);
+        note_answer(app, || Subject::subscriber(service));
     }
+}
+
+/// Notes that a client is answered with a list or a configuration. No acknowledgement will say when that has arrived.
+pub(crate) fn note_answer(app: &App, subject: impl FnOnce() -> Subject) {
+    if let Some(roll) = app.state().roll.get()
+        && let Fault::Slow(delay) = app.state().faults.now()
+    {
+        roll.late_answers.lock().insert(subject(), app.clock.now_ms() + delay.as_millis() as u64);
+    }
+}
+
+/// Whether `slow` still holds back an answer about `subject`.
+pub(super) fn is_answer_late(app: &App, subject: &Subject) -> bool {
+    let due_ms = app.state().roll.get().and_then(|roll| roll.late_answers.lock().get(subject).copied());
+    matches!(app.state().faults.now(), Fault::Slow(_)) && due_ms.is_some_and(|due_ms| app.clock.now_ms() < due_ms)
 }
 
 /// Notes a long poll that doesn't wait, or no longer does. Its client still listens while it reads the changed texts.
@@ -228,9 +251,6 @@ pub(crate) fn is_connected(app: &App, Sought { role, name, group, namespace }: &
     Ok(match role {
         Role::Provider => subjects.iter().filter_map(Subject::instance_key).any(|key| key.service == service),
         Role::Subscriber => subjects.contains(&Subject::subscriber(&service)),
-        Role::Listener => {
-            let key = Key::new(given_or(namespace, ""), given_or(group, DEFAULT_GROUP), name)?;
-            subjects.contains(&Subject::listener(&key))
-        }
+        Role::Listener => subjects.contains(&Subject::listener(&configuration_key(namespace, group, name)?)),
     })
 }

@@ -137,3 +137,31 @@ fn a_withheld_list_is_offered_again_until_it_is_sent() {
     world.streams.sent(&client, &topic, 1, 2_500);
     assert_eq!(offers(2_000 + RETRY_MS), 0);
 }
+
+#[test]
+fn a_list_is_delivered_when_its_latest_push_is_acknowledged() {
+    let (world, client, topic) = (World::default(), outbox(1), Arc::new(topic("g@@a")));
+    let is_delivered = || world.streams.has_delivered(&topic.service);
+    let push = |message, now_ms| {
+        assert_eq!(world.offers(&client, now_ms), ["g@@a"]);
+        world.streams.sent(&client, &topic, message, now_ms);
+        assert!(!is_delivered(), "{message} is on its way");
+    };
+    assert!(is_delivered());
+    world.streams.subscribe(&client, Topic::clone(&topic), 0);
+    assert!(!is_delivered());
+    push(1, 500);
+    world.change("g@@a", 1.0);
+    push(2, 600);
+    client.acknowledged(1);
+    assert!(!is_delivered());
+    client.acknowledged(2);
+    assert!(is_delivered());
+    world.change("g@@a", 2.0);
+    assert!(!is_delivered());
+    assert!(world.offers(&client, 700).is_empty() && !is_delivered(), "the change waits for the end of the pause");
+    push(3, 1_100);
+    push(4, 1_100 + ANSWER_MS);
+    client.acknowledged(4);
+    assert!(is_delivered());
+}
