@@ -47,9 +47,11 @@ def copy(project, work):
 
 
 def add_examples(project: Path) -> None:
-    """Makes a test of each block of Java in the guide."""
+    """Makes a class of each block of Java in the guide."""
     for source in re.findall(r"^```java\n(.*?)^```", (ROOT / "src/guide/kits.md").read_text(), re.M | re.S):
         name = re.search(r"^class (\w+)", source, re.M)[1]
+        # The client of a child process would keep its files in the real home folder.
+        source = source.replace('"java", ', '"java", "-Duser.home=" + System.getProperty("user.home"), ')
         (project / f"src/test/java/{name}.java").write_text(source)
 
 

@@ -39,7 +39,9 @@ def test_a_real_client_is_kept_or_forgotten_and_returns(nacre, tmp_path):
 
 def test_the_examples_of_the_guide_pass(pytester: pytest.Pytester) -> None:
     guide = Path(os.environ["REPOSITORY"], "src/guide/kits.md").read_text()
-    examples = "\n".join(re.findall(r"^```python\n(.*?)^```", guide, re.MULTILINE | re.DOTALL))
+    first, application, *further = re.findall(r"^```python\n(.*?)^```", guide, re.MULTILINE | re.DOTALL)
+    examples = "\n".join([first, *further])
+    pytester.makepyfile(shop=application)
     pytester.makepyfile(f"{examples}\ndef test_the_fixture(registry):\n    assert registry.pid")
     (pytester.path / "tests/configs").mkdir(parents=True)
     (pytester.path / "tests/configs/orders.yaml").write_text("currency: EUR")

@@ -1,4 +1,4 @@
-"""`wait_for_recovery` and `member_of`."""
+"""`wait_for_recovery`, `wait_for_listeners` and `member_of`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from http.client import HTTPConnection
 
 import pytest
 from calls import call, ports, register
-from pytest_nacre import Cluster, NacreError, Node, Registry
+from pytest_nacre import Cluster, NacreError, NacreWarning, Node, Registry
 from pytest_nacre._waiting import NotYet, poll
 
 pytestmark = pytest.mark.filterwarnings("error")
@@ -57,7 +57,16 @@ def test_only_the_client_can_end_the_wait(nacre: Node) -> None:
         assert nacre.wait_for_recovery() == [INSTANCE]
     call(nacre, "DELETE", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1)
     nacre.restart()
-    assert nacre.wait_for_recovery() == []
+    with pytest.warns(NacreWarning, match="proves nothing"):
+        assert nacre.wait_for_recovery() == []
+
+
+def test_the_warning_is_shown_and_fails_no_test(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(test_empty="def test(nacre):\n    assert nacre.wait_for_recovery() == []")
+    for flags in ([], ["-W", "error"]):
+        result = pytester.runpytest_subprocess(*flags)
+        result.assert_outcomes(passed=1, warnings=1)
+        result.stdout.fnmatch_lines(["*test_empty.py:2: NacreWarning: no client had*"])
 
 
 def test_the_clients_of_a_node_that_has_died_are_unknown(nacre: Node) -> None:
@@ -72,7 +81,12 @@ def test_a_client_may_return_to_any_member(nacre_cluster: Cluster) -> None:
     register(first, 1)
     with pytest.raises(NacreError, match="no provider of orders"):
         nacre_cluster.member_of("orders", timeout=0)
+    with pytest.raises(NacreError, match="orders.yaml has 0 listeners, not 1"):
+        nacre_cluster.wait_for_listeners("orders.yaml", timeout=0)
     with listen(second):
+        nacre_cluster.wait_for_listeners("orders.yaml")
+        with pytest.raises(NacreError, match="in the group shop in the namespace dev has 0 listeners, not 2"):
+            first.wait_for_listeners("orders.yaml", 2, timeout=0, group="shop", namespace="dev")
         assert nacre_cluster.member_of("orders.yaml", "listener") is second
         second.kill()
     assert_missing(nacre_cluster, f"{INSTANCE}, {LISTENER}")

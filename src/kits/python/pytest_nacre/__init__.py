@@ -7,8 +7,8 @@ import such names directly, before any test runs, and read no clock.
 """
 
 from .cluster import Cluster
-from .errors import NacreError
+from .errors import NacreError, NacreWarning
 from .node import Node
 from .registry import Instance, Registry
 
-__all__ = ["Cluster", "Instance", "NacreError", "Node", "Registry"]
+__all__ = ["Cluster", "Instance", "NacreError", "NacreWarning", "Node", "Registry"]

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import sys
+import warnings
 from json import dumps
 from typing import TYPE_CHECKING, Any
 
 from ._waiting import NotYet
-from .errors import NacreError
+from .errors import NacreError, NacreWarning
 
 if TYPE_CHECKING:
     from .node import Node
@@ -15,6 +17,10 @@ __tracebackhide__ = True
 
 # This is an instance, a subscription or a listener of one client, as the verb `ties` reports it.
 Tie = dict[str, Any]
+NOTHING_AWAITED = (
+    "no client had an instance, a subscription or a listener before the fault, so this recovery proves nothing; "
+    "wait for your application first"
+)
 
 
 class Recovery:
@@ -65,3 +71,12 @@ class Recovery:
                 raise NotYet(answer["error"])
         self.conclude()
         return sorted({name for answer in answers for name in answer["back"]})
+
+
+def warn_of_nothing() -> None:
+    """Warns at the line that has called the wait. A filter that makes errors of warnings must not fail the test."""
+    try:
+        warnings.warn(NOTHING_AWAITED, NacreWarning, stacklevel=3)
+    except NacreWarning as warning:
+        caller = sys._getframe(2)
+        warnings.showwarning(warning, NacreWarning, caller.f_code.co_filename, caller.f_lineno)

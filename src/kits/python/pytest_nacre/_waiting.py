@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from threading import TIMEOUT_MAX, Event, Thread
 from typing import TypeVar
 
@@ -22,8 +23,9 @@ def pause(seconds: float) -> None:
     Event().wait(seconds)
 
 
-def poll(attempt: Callable[[], T], limit_s: float) -> T:
-    """Repeats an attempt until it raises no `NotYet`. The last one begins after the time limit."""
+@contextmanager
+def countdown(limit_s: float) -> Iterator[Event]:
+    """Yields an event that is set after the time limit."""
     over = Event()
 
     def count_down() -> None:
@@ -32,6 +34,14 @@ def poll(attempt: Callable[[], T], limit_s: float) -> T:
 
     Thread(target=count_down, name="nacre-limit", daemon=True).start()
     try:
+        yield over
+    finally:
+        over.set()
+
+
+def poll(attempt: Callable[[], T], limit_s: float) -> T:
+    """Repeats an attempt until it raises no `NotYet`. The last one begins after the time limit."""
+    with countdown(limit_s) as over:
         while True:
             is_last = over.is_set()
             try:
@@ -40,5 +50,3 @@ def poll(attempt: Callable[[], T], limit_s: float) -> T:
                 if is_last:
                     raise NacreError(f"after {limit_s:g} s: {reason}") from None
             over.wait(PAUSE_S)
-    finally:
-        over.set()

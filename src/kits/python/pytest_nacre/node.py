@@ -148,6 +148,11 @@ class Node(Registry):
         answer: Answer = loads(text)
         return answer
 
+    def _ask_if_able(self, line: str) -> Answer | None:
+        """Returns `None` if the node doesn't run, or is too old for this line."""
+        with self._lock:
+            return self._tell_one(line) if self.pid and line.partition(" ")[0] in self._verbs else None
+
     def _check_start(self, forget: bool, hold: bool) -> None:
         self._require("hold" if hold else None)
 

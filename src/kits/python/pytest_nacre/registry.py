@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
-from contextlib import closing
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, fields
 from json import dumps
 from threading import RLock
 from typing import Any, TypeVar
 
-from ._recovery import Recovery
-from ._waiting import NotYet, poll
+from ._recovery import Recovery, warn_of_nothing
+from ._waiting import PAUSE_S, NotYet, countdown, poll
 from .errors import NacreError
 
 __tracebackhide__ = True
@@ -41,6 +41,10 @@ class Registry(ABC):
     """A `Node` or a `Cluster`. Any thread may call it. Its calls use no socket, so they work during every fault.
 
     Without a `group`, `namespace` or `cluster`, a call means the default one, as a client does.
+
+    Once the condition of a wait holds, the wait goes on until the clients have the result. That takes at most 3 s plus
+    the delay of `slow`, ends with the timeout, and raises no error. A wait blocks an event loop, so call it with
+    `await asyncio.to_thread(...)` in one.
     """
 
     address: str
@@ -160,24 +164,46 @@ class Registry(ABC):
         """Waits until exactly `count` instances are healthy and enabled, and returns them.
 
         At least `subscribers` clients must subscribe to the service. After `timeout` seconds, a `NacreError` says what
-        was there instead. This blocks an event loop, so use `await asyncio.to_thread(nacre.wait_for, ...)` in one.
+        was there instead.
         """
-        line = _line("expect", service=service, count=count, subscribers=subscribers, group=group, namespace=namespace)
-        return _instances(self._poll_all(line, timeout))
+        name = {"service": service, "count": count, "group": group, "namespace": namespace}
+        with self._then_delivery(name, timeout):
+            return _instances(self._poll_all(_line("expect", **name, subscribers=subscribers), timeout))
+
+    def wait_for_listeners(
+        self,
+        data_id: str,
+        count: int = 1,
+        *,
+        timeout: float = 60,
+        group: str | None = None,
+        namespace: str | None = None,
+    ) -> None:
+        """Waits until at least `count` clients listen to a configuration. Some only begin 5 s after their start.
+
+        After `timeout` seconds, a `NacreError` says what was there instead.
+        """
+        name = {"dataId": data_id, "group": group, "namespace": namespace}
+        with self._then_delivery(name, timeout):
+            self._poll_all(_line("listeners", **name, count=count), timeout)
 
     def wait_for_recovery(self, timeout: float = 60) -> list[str]:
         """Waits until clients have brought back all that they had before the fault, and returns its description.
 
         That is their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored
-        doesn't count. After `timeout` seconds, a `NacreError` names what is missing. This blocks an event loop, so use
-        `await asyncio.to_thread(nacre.wait_for_recovery)` in one.
+        doesn't count. After `timeout` seconds, a `NacreError` names what is missing. If clients had nothing, the call
+        issues a `NacreWarning`.
         """
 
         def attempt() -> list[str]:
             with self._lock:
                 return self._recovery.check()
 
-        return poll(attempt, timeout)
+        with self._then_delivery({}, timeout):
+            back = poll(attempt, timeout)
+        if not back:
+            warn_of_nothing()
+        return back
 
     @abstractmethod
     def journal(self) -> str:
@@ -244,6 +270,29 @@ class Registry(ABC):
             return answers[0][1]
 
         return poll(attempt, limit_s)
+
+    @contextmanager
+    def _then_delivery(self, name: Mapping[str, object], limit_s: float) -> Iterator[None]:
+        """Follows a wait with that for the clients of all members. The time limit is for both together."""
+        line = _line("delivered", **name)
+        behind = list(self._recovery.nodes)
+
+        def ask_members() -> float:
+            """Drops the members whose clients have the result, and returns how long the others may take."""
+            limit_ms = 0
+            for node in list(behind):
+                answer = None if over.is_set() else node._ask_if_able(line)
+                if answer is None or answer["delivered"] or not answer["limitMs"]:
+                    behind.remove(node)
+                else:
+                    limit_ms = max(limit_ms, answer["limitMs"])
+            return limit_ms / 1000
+
+        with countdown(limit_s) as over:
+            yield
+            with countdown(ask_members()) as given_up:
+                while behind and not given_up.wait(PAUSE_S):
+                    ask_members()
 
     def _await_agreement(self, name: Mapping[str, object], ip: str, port: int) -> None:
         """Waits until all running nodes have the same at an address. One of them has made the change."""

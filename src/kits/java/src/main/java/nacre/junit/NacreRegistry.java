@@ -6,10 +6,14 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.Supplier;
 
 /**
  * The verbs that a {@link Nacre} and a {@link NacreCluster} have in common. Any thread may call them. They go through
  * the standard input of the program and use no socket, so they work during every fault.
+ *
+ * <p>Once the condition of a wait holds, the wait goes on until the clients have the result. That takes at most 3 s
+ * plus the delay of {@code slow}, ends with the timeout, and throws no exception.
  */
 public abstract class NacreRegistry implements AutoCloseable {
     /** Names the argument in {@code restart(FORGET)}: the ephemeral instances are lost, as in Nacos. */
@@ -216,11 +220,41 @@ public abstract class NacreRegistry implements AutoCloseable {
      */
     public List<NacreInstance> waitFor(NacreName service, int count, int subscribers, Duration timeout) {
         String line = "expect " + service.as("service").with("count", count).with("subscribers", subscribers);
-        return instancesIn(Waiting.poll(() -> {
-            synchronized (lock) {
-                return askAll(running(), line);
-            }
-        }, timeout));
+        return instancesIn(await(() -> askAll(running(), line), service.as("service").with("count", count), timeout));
+    }
+
+    /** Waits up to a minute for a listener. */
+    public void waitForListeners(String dataId) {
+        waitForListeners(dataId, 1);
+    }
+
+    /** Waits up to a minute for at least so many listeners. */
+    public void waitForListeners(String dataId, int count) {
+        waitForListeners(dataId, count, Waiting.LIMIT);
+    }
+
+    /** See {@link #waitForListeners(NacreName, int, Duration)}. */
+    public void waitForListeners(String dataId, int count, Duration timeout) {
+        waitForListeners(NacreName.of(dataId), count, timeout);
+    }
+
+    /** Waits up to a minute for a listener. */
+    public void waitForListeners(NacreName dataId) {
+        waitForListeners(dataId, 1);
+    }
+
+    /** Waits up to a minute for at least so many listeners. */
+    public void waitForListeners(NacreName dataId, int count) {
+        waitForListeners(dataId, count, Waiting.LIMIT);
+    }
+
+    /**
+     * Waits until at least {@code count} clients listen to a configuration. Some only begin 5 s after their start.
+     * After the timeout, a {@link NacreException} says what was there instead.
+     */
+    public void waitForListeners(NacreName dataId, int count, Duration timeout) {
+        String line = "listeners " + dataId.as("dataId").with("count", count);
+        await(() -> askAll(running(), line), dataId.as("dataId"), timeout);
     }
 
     /** Waits up to a minute, see {@link #waitForRecovery(Duration)}. */
@@ -231,14 +265,15 @@ public abstract class NacreRegistry implements AutoCloseable {
     /**
      * Waits until clients have brought back all that they had before the fault, and returns its description. That is
      * their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored doesn't
-     * count. After the timeout, a {@link NacreException} names what is missing.
+     * count. After the timeout, a {@link NacreException} names what is missing. If clients had nothing, the call prints
+     * a warning to {@code System.err}.
      */
     public List<String> waitForRecovery(Duration timeout) {
-        return Waiting.poll(() -> {
-            synchronized (lock) {
-                return recovery.check();
-            }
-        }, timeout);
+        List<String> back = await(recovery::check, new Json(), timeout);
+        if (back.isEmpty()) {
+            System.err.println("WARNING from " + this + ": " + Recovery.NOTHING_AWAITED);
+        }
+        return back;
     }
 
     /** Returns the latest changes and starts, one in each line, or why they can't be read. It may be down. */
@@ -280,6 +315,35 @@ public abstract class NacreRegistry implements AutoCloseable {
     final void tellAll(String line) {
         synchronized (lock) {
             running().forEach(node -> node.runner.tell(line));
+        }
+    }
+
+    /** Repeats an attempt until it succeeds, and then waits for the clients of all members, within one timeout. */
+    private <T> T await(Supplier<T> attempt, Json name, Duration timeout) {
+        long start = System.nanoTime();
+        T result = Waiting.poll(() -> {
+            synchronized (lock) {
+                return attempt.get();
+            }
+        }, timeout);
+        long met = System.nanoTime();
+        List<Runner> behind = new ArrayList<>(recovery.nodes);
+        while (!behind.isEmpty()) {
+            behind.removeIf(node -> Waiting.isOver(start, timeout) || !isDelivering(node, name, met));
+            Waiting.pause(behind.isEmpty() ? 0 : Waiting.PAUSE_MS);
+        }
+        return result;
+    }
+
+    /** Returns whether clients of a node lack the result that it has had since {@code met}, and may still get it. */
+    private boolean isDelivering(Runner node, Json name, long met) {
+        synchronized (lock) {
+            if (!node.isRunning() || !node.knows("delivered")) {
+                return false;
+            }
+            Json answer = node.tell("delivered " + name);
+            Duration limit = Duration.ofMillis(answer.number("limitMs").longValue());
+            return !answer.is("delivered") && !Waiting.isOver(met, limit);
         }
     }
 

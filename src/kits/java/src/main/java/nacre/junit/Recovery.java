@@ -10,6 +10,9 @@ import java.util.TreeSet;
  * members of a cluster share one, since a client may move. The caller holds their lock.
  */
 final class Recovery {
+    static final String NOTHING_AWAITED = "no client had an instance, a subscription or a listener before the fault, "
+        + "so this recovery proves nothing; wait for your application first";
+
     final List<Runner> nodes = new ArrayList<>();
     /** A second fault may come before the clients are back, so each has its own list of ties. */
     private final List<List<Json>> before = new ArrayList<>();

@@ -8,7 +8,7 @@ import java.util.function.Supplier;
 final class Waiting {
     /** This is the limit for a start, for an answer, and for the members of a cluster to agree. */
     static final Duration LIMIT = Duration.ofSeconds(60);
-    private static final int PAUSE_MS = 10;
+    static final int PAUSE_MS = 10;
 
     /** Says what an attempt has found in place of what it waits for. */
     static final class NotYet extends RuntimeException {
@@ -31,7 +31,7 @@ final class Waiting {
     static <T> T poll(Supplier<T> attempt, Duration limit) {
         long start = System.nanoTime();
         while (true) {
-            boolean isLast = Duration.ofNanos(System.nanoTime() - start).compareTo(limit) >= 0;
+            boolean isLast = isOver(start, limit);
             try {
                 return attempt.get();
             } catch (NotYet reason) {
@@ -41,6 +41,11 @@ final class Waiting {
             }
             pause(PAUSE_MS);
         }
+    }
+
+    /** Returns whether the limit has passed since {@code start}, which comes from {@link System#nanoTime()}. */
+    static boolean isOver(long start, Duration limit) {
+        return Duration.ofNanos(System.nanoTime() - start).compareTo(limit) >= 0;
     }
 
     static void until(Runnable check) {
