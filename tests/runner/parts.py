@@ -39,6 +39,7 @@ WEIGHTS = {
     "interop java-*-watch*": 0.5,
     "interop java-maintainer": 0.5,
     # These run several JVMs.
+    "interop defects": 2,
     "interop faults": 2,
     "interop downtime": 1,
     "interop dubbo-*": 1,

@@ -30,6 +30,10 @@ func main() {
 		runConfigClients(os.Args[2], os.Args[3])
 		return
 	}
+	if os.Args[1] == "shop" {
+		runShop(os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
 	if os.Args[1] == "probe" {
 		runProbe(os.Args[2], os.Args[3], os.Args[4])
 		return
