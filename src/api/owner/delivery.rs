@@ -67,7 +67,7 @@ impl Scope {
         }
     }
 
-    /// Says for each service with subscribers, and for each listener, whether the clients have the latest state.
+    /// Says for each service with subscribers, and for each listener or watcher, whether it has the latest state.
     fn receipts(&self, app: &App) -> Result<Vec<bool>> {
         let mut receipts = Vec::new();
         for (service, _) in app.push.counts() {
@@ -75,8 +75,8 @@ impl Scope {
             let has_list = self.count.is_none_or(|count| count == usable()) && app.push.has_delivered(&service);
             receipts.push((Subject::subscriber(&service), has_list));
         }
-        let listeners = recovery::ties(app).into_iter().filter(|tie| tie.subject.is_listener());
-        receipts.extend(listeners.map(|tie| (tie.subject, !tie.is_outdated)));
+        let readers = recovery::ties(app).into_iter().filter(|tie| tie.subject.instance_key().is_none());
+        receipts.extend(readers.map(|tie| (tie.subject, !tie.is_outdated)));
         if let Some(wanted) = self.subject()? {
             receipts.retain(|(subject, _)| *subject == wanted);
         }

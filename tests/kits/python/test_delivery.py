@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import os
+import signal
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -85,3 +87,12 @@ def test_a_client_that_takes_nothing_fails_no_wait(nacre: Node) -> None:
         assert len(nacre.wait_for("orders", timeout=0.1)) == 1
         nacre.hang()
         assert len(nacre.wait_for("orders", timeout=3600)) == 1
+
+
+@pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="Windows can't pause a process with a signal")
+def test_a_member_that_stands_still_fails_no_wait_of_another(nacre_cluster: Cluster) -> None:
+    first, second, _ = nacre_cluster.nodes
+    os.kill(second.pid, signal.SIGSTOP)
+    assert first.wait_for("orders", 0) == []
+    os.kill(second.pid, signal.SIGCONT)
+    assert second.instances("orders") == []

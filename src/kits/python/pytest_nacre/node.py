@@ -148,10 +148,13 @@ class Node(Registry):
         answer: Answer = loads(text)
         return answer
 
-    def _ask_if_able(self, line: str) -> Answer | None:
-        """Returns `None` if the node doesn't run, or is too old for this line."""
+    def _ask_briefly(self, line: str, limit_s: float) -> Answer | None:
+        """Returns `None` if the node is down, dead, stuck, or too old for this line."""
         with self._lock:
-            return self._tell_one(line) if self.pid and line.partition(" ")[0] in self._verbs else None
+            if not self._process or line.partition(" ")[0] not in self._verbs:
+                return None
+            text = self._process.ask(line, limit_s)
+        return loads(text) if text and text.endswith("\n") else None
 
     def _check_start(self, forget: bool, hold: bool) -> None:
         self._require("hold" if hold else None)
@@ -207,8 +210,8 @@ class Node(Registry):
         """Returns the ties of the clients, or `None` if the node should run but doesn't answer."""
         if not self._process or "roll-call" not in self._verbs:
             return []
-        text = self._process.ask("roll-call", FLUSH_LIMIT_S)
-        return loads(text)["ties"] if text and text.endswith("\n") else None
+        answer = self._ask_briefly("roll-call", FLUSH_LIMIT_S)
+        return answer["ties"] if answer else None
 
     def _go_down(self) -> None:
         self._end_process()

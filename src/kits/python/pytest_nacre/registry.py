@@ -21,6 +21,8 @@ Self = TypeVar("Self", bound="Registry")
 Answer = dict[str, Any]
 # This is the limit for a start, for an answer, and for the members of a cluster to agree.
 LIMIT_S = 60
+# A member that says nothing about its clients for this long holds up no wait.
+STUCK_S = 3
 
 
 @dataclass(frozen=True)
@@ -281,7 +283,7 @@ class Registry(ABC):
             """Drops the members whose clients have the result, and returns how long the others may take."""
             limit_ms = 0
             for node in list(behind):
-                answer = None if over.is_set() else node._ask_if_able(line)
+                answer = None if over.is_set() else node._ask_briefly(line, min(limit_s, STUCK_S))
                 if answer is None or answer["delivered"] or not answer["limitMs"]:
                     behind.remove(node)
                 else:

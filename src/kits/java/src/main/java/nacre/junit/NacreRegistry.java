@@ -329,22 +329,14 @@ public abstract class NacreRegistry implements AutoCloseable {
         long met = System.nanoTime();
         List<Runner> behind = new ArrayList<>(recovery.nodes);
         while (!behind.isEmpty()) {
-            behind.removeIf(node -> Waiting.isOver(start, timeout) || !isDelivering(node, name, met));
+            behind.removeIf(node -> {
+                synchronized (lock) {
+                    return Waiting.isOver(start, timeout) || !node.isDelivering(name, met, timeout);
+                }
+            });
             Waiting.pause(behind.isEmpty() ? 0 : Waiting.PAUSE_MS);
         }
         return result;
-    }
-
-    /** Returns whether clients of a node lack the result that it has had since {@code met}, and may still get it. */
-    private boolean isDelivering(Runner node, Json name, long met) {
-        synchronized (lock) {
-            if (!node.isRunning() || !node.knows("delivered")) {
-                return false;
-            }
-            Json answer = node.tell("delivered " + name);
-            Duration limit = Duration.ofMillis(answer.number("limitMs").longValue());
-            return !answer.is("delivered") && !Waiting.isOver(met, limit);
-        }
     }
 
     private void beginFault(String line) {

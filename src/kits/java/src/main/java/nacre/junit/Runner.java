@@ -22,6 +22,8 @@ import nacre.junit.NacreRegistry.Hold;
 final class Runner {
     /** A fault and the report of a failed test don't wait longer for a node that is stuck. */
     private static final Duration FLUSH_LIMIT = Duration.ofSeconds(10);
+    /** A member that says nothing about its clients for this long holds up no wait. */
+    private static final Duration STUCK = Duration.ofSeconds(3);
     /** The program 0.3.0 has no verb {@code flush}, but writes its journal five times a second. */
     private static final int JOURNAL_DELAY_MS = 300;
     private static final String JOURNAL_LINES = "200";
@@ -242,6 +244,22 @@ final class Runner {
         }
         String answer = despiteInterrupt(() -> process.ask("roll-call", FLUSH_LIMIT));
         return answer == null || answer.isEmpty() ? null : Json.parse(answer).list("ties", Json.class);
+    }
+
+    /**
+     * Returns whether clients lack a result that has been there since {@code met}, and may still get it. Those of a
+     * node that is down, dead, stuck or too old don't count.
+     */
+    boolean isDelivering(Json name, long met, Duration timeout) {
+        if (isDown() || !knows("delivered")) {
+            return false;
+        }
+        String line = process.ask("delivered " + name, timeout.compareTo(STUCK) < 0 ? timeout : STUCK);
+        if (line == null || line.isEmpty()) {
+            return false;
+        }
+        Json answer = Json.parse(line);
+        return !answer.is("delivered") && !Waiting.isOver(met, Duration.ofMillis(answer.number("limitMs").longValue()));
     }
 
     /** Has the journal written to disk, if the node runs and answers. */
