@@ -1,4 +1,5 @@
 # Alerting rules for Prometheus. Name this file under `rule_files`, and let Prometheus read the metrics of every node.
+# Rules keep the label `namespace` of Kubernetes, by which the Prometheus Operator routes alerts.
 groups:
   - name: nacre
     rules:
@@ -17,7 +18,7 @@ groups:
         annotations:
           summary: "Prometheus gets the metrics of no node."
       - alert: NacreMemberMissing
-        expr: max by (job) (sum without (state) (nacre_cluster_members{state!="UP"})) > 0
+        expr: max by (job, namespace) (sum without (state) (nacre_cluster_members{state!="UP"})) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -25,7 +26,7 @@ groups:
       # While all nodes are down, nobody knows better, so an outage stays.
       - alert: NacreServiceOutage
         expr: >
-          max by (job, namespace_id, group, service_name) (
+          max by (job, namespace, namespace_id, group, service_name) (
             nacre_service_outage
             or (ALERTS{alertname="NacreServiceOutage"} and on (job) max by (job) (up) == 0)
           ) == 1
@@ -33,7 +34,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace_id }}/{{ $labels.group }}/{{ $labels.service_name }} has no usable instance."
       - alert: NacreServiceDegraded
-        expr: max by (job, namespace_id, group, service_name) (nacre_service_unstable + nacre_service_reduced) > 0
+        expr: max by (job, namespace, namespace_id, group, service_name) (nacre_service_unstable + nacre_service_reduced) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.namespace_id }}/{{ $labels.group }}/{{ $labels.service_name }} keeps failing, or has too few instances."

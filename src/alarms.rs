@@ -9,6 +9,7 @@
 //! All of this runs in the background, and holds up no request. It sees its node through the trait [`Node`], and knows
 //! nothing of users and rights. The requests about alarms are in `api::incidents` and `api::misses`.
 
+mod falls;
 pub(crate) mod incidents;
 pub(crate) mod misses;
 pub(crate) mod notifications;
@@ -46,6 +47,8 @@ pub(crate) trait Node: Send + Sync + 'static {
     fn awake_ms(&self) -> u64;
     /// Returns when the node has started, in Unix ms.
     fn started_ms(&self) -> u64;
+    /// Whether the previous run has ended without an orderly stop.
+    fn has_crashed(&self) -> bool;
     fn address(&self) -> String;
     fn is_member(&self) -> bool;
     /// Whether this member misses the clients of most others, so that their instances expire here although they live.

@@ -62,9 +62,9 @@ pub(crate) mod lookout;
 mod moment;
 mod resolve;
 mod restore;
-mod setbacks;
 mod stamp;
 mod status;
+mod swings;
 #[cfg(test)]
 mod tests;
 mod time;

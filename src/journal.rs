@@ -46,8 +46,9 @@ use parking_lot::Mutex;
 use crate::commit::feed::Feed;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
-use crate::model::journal::{Entry, Kind, Loss, Setback, Why};
+use crate::model::journal::{Entry, Kind, Why};
 use crate::model::restart::RestoreReport;
+use crate::model::swing::Report;
 use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::store::Ending;
@@ -100,8 +101,6 @@ pub(crate) struct Condition {
 struct Shared {
     feed: Arc<Feed>,
     told: Mutex<(Vec<Entry>, Vec<Memo>)>,
-    /// The services that lost their last usable instance while the journal wasn't looking.
-    losses: Mutex<Vec<Loss>>,
     condition: Mutex<Condition>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -122,8 +121,8 @@ impl Journal {
         restored: &RestoreReport,
         last_ending: Ending,
     ) -> Result<Self> {
-        let (told, losses, condition, thread) = Default::default();
-        let shared = Arc::new(Shared { feed, told, losses, condition, thread });
+        let (told, condition, thread) = Default::default();
+        let shared = Arc::new(Shared { feed, told, condition, thread });
         let (jobs, waiting) = sync_channel(MAX_JOBS);
         let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
         let present = notes::Present::of(&registry);
@@ -189,16 +188,13 @@ impl Journal {
         }
     }
 
-    /// Whether [`take_setbacks`](Self::take_setbacks) has anything to look at.
-    pub(crate) fn may_have_setbacks(&self) -> bool {
-        self.shared.feed.may_have_setbacks() || !self.shared.losses.lock().is_empty()
+    pub(crate) fn has_reports(&self) -> bool {
+        self.shared.feed.has_reports()
     }
 
-    /// Returns what has gone wrong with services since the previous call.
-    pub(crate) fn take_setbacks(&self) -> Vec<(ServiceKey, Setback)> {
-        let unseen = std::mem::take(&mut *self.shared.losses.lock()).into_iter();
-        let unseen = unseen.map(|loss| (loss.service.clone(), Setback { loss: Some(loss), ..Setback::default() }));
-        unseen.chain(self.shared.feed.take_setbacks()).collect()
+    /// Returns what has happened to the usable instances of services since the previous call.
+    pub(crate) fn take_reports(&self) -> Vec<(ServiceKey, Report)> {
+        self.shared.feed.take_reports()
     }
 
     pub(crate) fn condition(&self) -> Condition {

@@ -42,6 +42,7 @@ pub(crate) mod secret;
 pub mod settings;
 pub mod status;
 pub mod subscription;
+pub(crate) mod swing;
 pub(crate) mod tie;
 pub(crate) mod transition;
 pub(crate) mod watch;

@@ -2,6 +2,7 @@
 //!
 //! The URL of a chat's robot is a secret, so no message of this module contains it.
 
+mod headline;
 mod message;
 mod refusal;
 

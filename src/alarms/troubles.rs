@@ -1,16 +1,21 @@
 //! Notes in the journal when the node needs an operator, and when that is over.
 //!
-//! A condition only becomes a *trouble* when it lasts. So the restart of a member causes none.
+//! A condition only becomes a *trouble* when it lasts. So the restart of a member causes none. The node's own crashes
+//! are judged like those of a service.
 
 use std::collections::HashMap;
 
 use super::Node;
+use super::falls::Falls;
 use crate::commit::date_ms;
 use crate::journal::{Journal, Memo};
-use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use crate::model::swing::Fall;
 
 /// The topic of the memos that name the open troubles.
-pub(super) const TOPIC: &str = "trouble";
+const TOPIC: &str = "trouble";
+/// The topic of the memo that holds the node's own crashes.
+const CRASHES: &str = "own-crashes";
 
 /// The result of checking one condition.
 pub(crate) struct Finding {
@@ -19,6 +24,8 @@ pub(crate) struct Finding {
     pub(crate) times: u64,
     /// What is wrong at present, if anything.
     pub(crate) found: Option<String>,
+    /// What the all-clear says.
+    pub(crate) well: &'static str,
 }
 
 pub(super) struct Troubles {
@@ -26,16 +33,38 @@ pub(super) struct Troubles {
     open: HashMap<String, String>,
     /// Since when a condition has differed from what the journal says, on the clock for heartbeats.
     changed_ms: HashMap<&'static str, u64>,
+    crashes: Falls,
 }
 
 impl Troubles {
-    pub(super) fn new(open: Vec<(String, String)>) -> Self {
-        Self { open: open.into_iter().collect(), changed_ms: HashMap::new() }
+    /// Reads the memos, and counts a crash that has ended the previous run.
+    pub(super) async fn restored(node: &impl Node, journal: &Journal) -> Self {
+        let (open, crashes) =
+            journal.ask_until_answered(|database| Ok((database.memos(TOPIC)?, database.memo(CRASHES, "")?))).await;
+        let mut crashes: Falls = crashes.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
+        if node.has_crashed() {
+            let now_ms = date_ms();
+            crashes.advance(now_ms, node.rules().unstable_ms);
+            crashes.add(&Fall::new(now_ms, String::new(), Why::Death), false);
+            crashes.advance(now_ms, node.rules().unstable_ms);
+            let value = serde_json::to_string(&crashes).ok();
+            journal.record(Vec::new(), vec![Memo { topic: CRASHES, key: String::new(), value }]);
+        }
+        Self { open: open.into_iter().collect(), changed_ms: HashMap::new(), crashes }
+    }
+
+    fn find_crash_loop(&mut self, node: &impl Node) -> Finding {
+        self.crashes.advance(date_ms(), node.rules().unstable_ms);
+        let found = self.crashes.is_unstable().then(|| {
+            let times = self.crashes.counted().count();
+            format!("{}: the node has crashed or was killed {times} times in a row", node.address())
+        });
+        Finding { name: "crashes", times: 0, found, well: "the node has stopped crashing" }
     }
 
     pub(super) fn look(&mut self, node: &impl Node, journal: &Journal, grace_ms: u64) {
         let now_ms = node.awake_ms();
-        for Finding { name, times, found } in node.findings() {
+        for Finding { name, times, found, well } in node.findings().into_iter().chain([self.find_crash_loop(node)]) {
             if found.is_some() == self.open.contains_key(name) {
                 self.changed_ms.remove(name);
                 continue;
@@ -47,7 +76,12 @@ impl Troubles {
             self.changed_ms.remove(name);
             let (action, detail) = match &found {
                 Some(detail) => (Action::Began, self.open.entry(name.to_owned()).or_insert(detail.clone()).clone()),
-                None => (Action::Ended, self.open.remove(name).unwrap_or_default()),
+                None => {
+                    // The address keeps the ends of one trouble on several members apart.
+                    let place = format!("{}: ", node.address());
+                    let is_own = self.open.remove(name).is_some_and(|detail| detail.starts_with(&place));
+                    (Action::Ended, if is_own { place + well } else { well.to_owned() })
+                }
             };
             let entry = Entry { detail, ..Entry::new(date_ms(), Subject::named(Kind::Trouble, name), action) };
             journal.record(vec![entry], vec![Memo { topic: TOPIC, key: name.to_owned(), value: found }]);

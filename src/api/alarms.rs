@@ -19,6 +19,7 @@ use crate::os::task::spawn_blocking;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
+use crate::store::Ending;
 use crate::store::budget::{Fullness, NO_COMPACTION, with_advice};
 
 /// The texts are a trouble when they take this share of the quota, in percent.
@@ -27,31 +28,33 @@ const QUOTA_PERCENT: usize = 90;
 /// Returns what is wrong at present, if anything.
 type Condition = fn(&App) -> Option<String>;
 
-/// The name of each trouble, how many times as long as an outage it has to last, and its condition.
-const TROUBLES: [(&str, u64, Condition); 11] = [
-    ("unfit", 1, |app| {
+/// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
+const TROUBLES: [(&str, u64, &str, Condition); 11] = [
+    ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
-    ("leader", 1, |app| (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())),
-    ("member", 10, down),
-    ("clock", 1, wrong_clock),
-    ("isolated", 0, |app| {
+    ("leader", 1, "the cluster has a leader again", |app| {
+        (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())
+    }),
+    ("member", 10, "all members answer again", down),
+    ("clock", 1, "the clock is right again", wrong_clock),
+    ("isolated", 0, "the node no longer seems to be isolated", |app| {
         let text = "no other machine answers, so the node keeps their silent instances";
         app.registry.hearing().isolation.is_isolated().then(|| of_node(app, text))
     }),
-    ("disk", 0, |app| {
+    ("disk", 0, "the disk has enough space again", |app| {
         (app.commit.budget().fullness() != Fullness::Fits).then(|| of_node(app, &with_advice(NO_COMPACTION)))
     }),
-    ("backup", 0, |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
-    ("directory", 1, |app| {
+    ("backup", 0, "backups are in order again", |app| Some(of_node(app, &backups::timer(app)?.trouble()?))),
+    ("directory", 1, "the directory answers again", |app| {
         Some(of_node(app, &format!("the directory can't be asked: {}", directory::outage(app)?.reason)))
     }),
-    ("authentication", 1, |app| Some(of_node(app, &lapse::trouble(app)?))),
-    ("quota", 1, |app| {
+    ("authentication", 1, "authentication is as intended again", |app| Some(of_node(app, &lapse::trouble(app)?))),
+    ("quota", 1, "the configurations have enough room again", |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
         is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))
     }),
-    ("doubt", 1, |app| {
+    ("doubt", 1, "data loss is no longer suspected", |app| {
         app.registry.configurations().doubt_us().map(|_| "configurations may have been lost".to_owned())
     }),
 ];
@@ -101,6 +104,10 @@ impl Node for App {
         self.console.restart.started_ms
     }
 
+    fn has_crashed(&self) -> bool {
+        self.commit.last_ending != Ending::Closed
+    }
+
     fn address(&self) -> String {
         self.members.own().address()
     }
@@ -117,7 +124,7 @@ impl Node for App {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        TROUBLES.map(|(name, times, condition)| Finding { name, times, found: condition(self) }).into()
+        TROUBLES.map(|(name, times, well, condition)| Finding { name, times, well, found: condition(self) }).into()
     }
 
     async fn ask_sights(self: &Arc<Self>, keys: Vec<ServiceKey>) -> Vec<Sight> {

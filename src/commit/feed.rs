@@ -17,13 +17,14 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::resolve::Step;
-use super::setbacks::Setbacks;
+use super::swings::Swings;
 use super::{Author, date_ms};
 use crate::model::command::{Cause, Command};
 use crate::model::configuration::RecordKey;
 use crate::model::configuration::variant::BETA;
-use crate::model::journal::{Setback, Why};
+use crate::model::journal::Why;
 use crate::model::settings::{Setting, SettingKey};
+use crate::model::swing::Report;
 use crate::model::transition::{Effect, Transition};
 use crate::model::{Row, ServiceKey};
 use crate::registry::{Change, Registry, Service, Slot};
@@ -100,7 +101,7 @@ struct State {
     /// The gap of all services: its beginning in Unix ms, its cause, and the count of changes since `looked_ms`.
     gap: Option<(u64, Why, i64)>,
     looked_ms: u64,
-    setbacks: Setbacks,
+    swings: Swings,
     alive_ms: u64,
 }
 
@@ -166,14 +167,15 @@ impl Feed {
         self.0.lock().alive_ms
     }
 
-    pub(crate) fn may_have_setbacks(&self) -> bool {
-        !self.0.lock().setbacks.is_empty()
+    pub(crate) fn has_reports(&self) -> bool {
+        let swings = &self.0.lock().swings;
+        !swings.all.is_empty() || !swings.edits.is_empty()
     }
 
-    /// Returns what has gone wrong with services since the previous call.
-    pub(crate) fn take_setbacks(&self) -> Vec<(ServiceKey, Setback)> {
-        let taken = self.0.lock().setbacks.take();
-        taken.collect()
+    /// Returns what has happened to the usable instances of services since the previous call.
+    pub(crate) fn take_reports(&self) -> Vec<(ServiceKey, Report)> {
+        let taken = std::mem::take(&mut self.0.lock().swings);
+        taken.into_reports()
     }
 
     #[cfg(test)]
@@ -260,15 +262,18 @@ impl Recorder<'_> {
             Row::Configuration(..) | Row::Setting(..) | Row::Cluster(..) => None,
             Row::Service(key, _) => registry.find_service(key),
         };
-        if let Row::Service(key, Some(settings)) = row {
-            self.state.setbacks.note_settings(key, settings);
+        if let Row::Service(key, Some(settings)) = row
+            && settings.minimum() > 0
+        {
+            self.state.swings.edits.push((key.clone(), Report::Minimum));
         }
         // In the Raft log, only its author tells the deletion of an empty service from the automatic removal.
         if let Row::Service(_, None) = row
             && let Some(service) = &service
             && (deed.cause == Why::Request || deed.author.is_some())
         {
-            self.state.setbacks.note_deletion(service);
+            self.state.swings.all.remove(&service.number());
+            self.state.swings.edits.push((service.key().clone(), Report::Deleted));
         }
         let is_routine = deed.is_routine && service.as_ref().is_some_and(|service| !service.is_stored());
         if service.as_ref().is_none_or(|service| !is_routine || self.admits(service)) {
@@ -278,7 +283,7 @@ impl Recorder<'_> {
 
     fn note_instance(&mut self, change: &Change, deed: &Deed, cause: Why, registry: &Registry) {
         let Some((service, slot, transition)) = change.transition() else { return };
-        self.state.setbacks.note(registry, service, slot, &transition, cause, self.at_ms);
+        self.state.swings.note(registry, service, slot, &transition, cause, self.at_ms);
         // Operators also drain by a registration, and other members learn of every drain from a peer.
         let is_drain = matches!(transition.effect(), Effect::Changed(difference) if difference.enabled.is_some());
         let is_routine = deed.is_routine && !is_drain;

@@ -13,9 +13,8 @@ use super::lists::{InstanceChange, List};
 use super::look::{Look, LookJson, Place};
 use crate::commit::date_ms;
 use crate::commit::feed::{Deed, Note, Noted};
-use crate::model::address::with_port;
 use crate::model::configuration::RecordKey;
-use crate::model::journal::{Action, Entry, Kind, Loss, Subject, Why};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::model::transition::Transition;
 use crate::model::{Instance, Row, ServiceKey};
 use crate::registry::{Registry, Slot};
@@ -119,8 +118,8 @@ impl Database {
         self.add(&Entry { cause: Some(cause), ..Entry::new(from_ms, subject, Action::Gap) }, true)
     }
 
-    /// Ends gaps with the present state. Returns the services that have lost their last usable instance in the gap.
-    pub(super) fn catch_up(&mut self, Present { at_ms, lists, rows, .. }: &Present) -> Result<Vec<Loss>> {
+    /// Ends gaps with the present state.
+    pub(super) fn catch_up(&mut self, Present { at_ms, lists, rows, .. }: &Present) -> Result<()> {
         let is_new = self.memo("journal", "compared")?.is_none();
         // While the lists had no room, they fell behind entries that were written all the same.
         let fills_in = !is_new && self.has_lists()?;
@@ -129,13 +128,12 @@ impl Database {
             self.keep("journal", "compared", Some(""))?;
             self.end_gap(None, *at_ms)?;
         }
-        let Some(lists) = lists else { return self.write_gap(None, *at_ms, Why::Room).map(|()| Vec::new()) };
+        let Some(lists) = lists else { return self.write_gap(None, *at_ms, Why::Room) };
         let mut gone = Vec::new();
         if rows.is_some() {
             let there: HashSet<_> = lists.iter().map(|(key, _)| key).collect();
             gone.extend(self.services()?.into_iter().filter(|key| !there.contains(key)).map(|key| (key, Vec::new())));
         }
-        let mut losses = Vec::new();
         for (key, instances) in lists.iter().chain(&gone) {
             let now: List = instances.iter().map(|(slot, instance)| (Place::of(slot), Look::of(instance))).collect();
             let known = self.set_list(key, *at_ms, &now)?;
@@ -150,13 +148,7 @@ impl Database {
                 };
                 self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, &change), false)?;
             }
-            if let Some((last, _)) = known.iter().find(|(_, look)| look.is_usable())
-                && !now.values().any(Look::is_usable)
-            {
-                let (instance, is_orderly) = (with_port(&last.ip, last.port), now.values().all(|look| look.healthy));
-                losses.push(Loss { service: key.clone(), at_ms: *at_ms, instance, cause: Why::Downtime, is_orderly });
-            }
         }
-        Ok(losses)
+        Ok(())
     }
 }

@@ -334,7 +334,7 @@ impl Writer {
         let is_idle = notes.is_empty() && entries.is_empty() && memos.is_empty() && gap.is_none() && present.is_none();
         let started_ms = self.started_ms;
         if !is_idle || *has_leapt {
-            let losses = self.database.transaction(|database| {
+            self.database.transaction(|database| {
                 if database.marks.until_ms == 0 {
                     database.marks.lists_from_ms = present.as_ref().map_or(*until_ms, |present| present.at_ms);
                     database.marks.begun_ms = database.marks.lists_from_ms;
@@ -343,14 +343,12 @@ impl Writer {
                 }
                 database.write_notes(notes, started_ms)?;
                 gap.iter().try_for_each(|(from_ms, cause)| database.write_gap(None, *from_ms.min(until_ms), *cause))?;
-                let losses = present.as_ref().map(|present| database.catch_up(present)).transpose()?;
+                present.iter().try_for_each(|present| database.catch_up(present))?;
                 entries.iter().try_for_each(|entry| database.add(entry, false))?;
                 memos.iter().try_for_each(|memo| database.keep_memo(memo))?;
                 database.marks.until_ms = database.marks.until_ms.max(*until_ms);
-                Ok(losses.unwrap_or_default())
+                Ok(())
             })?;
-            // Later losses all pass the feed, also during a gap.
-            self.shared.losses.lock().extend(losses.into_iter().filter(|loss| loss.at_ms == started_ms));
         }
         self.database.marks.until_ms = self.database.marks.until_ms.max(*until_ms);
         Ok(())

@@ -341,6 +341,34 @@ impl fmt::Display for Entry {
     }
 }
 
+/// Why an incident ends without a dismissal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Well,
+    Deleted,
+    Muted,
+    Age,
+}
+
+impl Ending {
+    /// Completes an `entry`. `well` is its detail for a recovery.
+    pub(crate) fn explain(self, entry: Entry, well: &str) -> Entry {
+        let (detail, cause) = match self {
+            Self::Well => (well, None),
+            Self::Deleted => ("the service was deleted", None),
+            Self::Muted => ("the service is muted", None),
+            Self::Age => ("", Some(Why::Age)),
+        };
+        Entry { detail: detail.into(), cause, ..entry }
+    }
+
+    /// Returns the ending that an entry was completed with.
+    pub(crate) fn of(entry: &Entry) -> Self {
+        let mut others = [Self::Deleted, Self::Muted, Self::Age].into_iter();
+        others.find(|ending| ending.explain(entry.clone(), "") == *entry).unwrap_or(Self::Well)
+    }
+}
+
 /// Says that a service has lost its last usable instance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Loss {
@@ -352,39 +380,6 @@ pub(crate) struct Loss {
     pub(crate) cause: Why,
     /// Whether the instance was deregistered or drained, as far as this node knows.
     pub(crate) is_orderly: bool,
-}
-
-/// Says that a usable instance has ended without order: it was neither deregistered nor drained. A [`Loss`] that
-/// subscribers have suffered is counted in the same form, whatever its cause.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Crash {
-    /// Unix time in ms.
-    pub(crate) at_ms: u64,
-    /// The instance as `ip:port`.
-    pub(crate) instance: String,
-    pub(crate) cause: Why,
-    /// How many usable instances the service had before, without those that had just come as replacements.
-    pub(crate) size: usize,
-    /// Whether the instance was restored and never heard, so that it has ended at an unknown time.
-    pub(crate) is_belated: bool,
-}
-
-impl Crash {
-    /// No more crashes than this are kept of one service and one moment.
-    pub(crate) const MAX_AT_ONCE: usize = 16;
-}
-
-/// What has gone wrong with one service since the previous look.
-#[derive(Debug, Default)]
-pub(crate) struct Setback {
-    /// Whether an operator has deleted the service. The other fields are empty then.
-    pub(crate) is_deleted: bool,
-    /// Whether the service has got settings with a minimum of instances. The other fields are empty then.
-    pub(crate) states_minimum: bool,
-    pub(crate) loss: Option<Loss>,
-    pub(crate) crashes: Vec<Crash>,
-    /// For how many ms the lost instance has lived, if it was ephemeral and the only one of its service all that time.
-    pub(crate) alone_ms: Option<u64>,
 }
 
 impl Instance {

@@ -12,7 +12,7 @@
 //! ```
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 
@@ -30,8 +30,9 @@ pub struct Slot {
     ephemeral: bool,
     /// Whether the instance has been removed from its service.
     gone: AtomicBool,
-    /// The second in which the instance was added. It wraps around after 18 hours, so that it fits into the padding.
-    arrival_s: AtomicU16,
+    /// Since when the instance has been usable, in Unix seconds. It is 0 for one that is unchanged since its restore,
+    /// and has passed no health check.
+    usable_s: AtomicU32,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
     /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`] and [`REMOTE`].
     last_beat: AtomicU64,
@@ -39,7 +40,7 @@ pub struct Slot {
     digest: AtomicU64,
     /// The number of milliseconds without a heartbeat after which the client is late. It follows from the metadata of
     /// the instance. It is stored here because nodes search all instances for late clients every few seconds.
-    lateness_ms: AtomicU64,
+    lateness_ms: AtomicU32,
     /// The version (number of changes) that the service had when the instance was added.
     born: u64,
     /// When the node will next check whether the heartbeats of this instance have stopped, in ms on the clock for
@@ -78,8 +79,8 @@ pub enum Arrival {
 }
 
 /// Computes after how many milliseconds without a heartbeat a client is late: two fifths of its timeout.
-fn lateness_ms(instance: &Instance) -> u64 {
-    instance.beat_timeout_ms() / 5 * 2
+fn lateness_ms(instance: &Instance) -> u32 {
+    (instance.beat_timeout_ms() / 5 * 2).try_into().unwrap_or(u32::MAX)
 }
 
 impl Slot {
@@ -89,12 +90,12 @@ impl Slot {
         let is_dead = now_ms == 0 && key.ephemeral && !instance.healthy && !instance.is_marked();
         Self {
             digest: AtomicU64::new(digest::of_instance(address, key.ephemeral, &instance)),
-            lateness_ms: AtomicU64::new(lateness_ms(&instance)),
+            lateness_ms: AtomicU32::new(lateness_ms(&instance)),
             cluster,
             ip: key.ip.as_ref().into(),
             port: key.port,
             ephemeral: key.ephemeral,
-            arrival_s: AtomicU16::new(0),
+            usable_s: AtomicU32::new(0),
             gone: AtomicBool::new(false),
             last_beat: AtomicU64::new(if is_dead { PRESUMED_DEAD } else { now_ms }),
             born,
@@ -108,13 +109,18 @@ impl Slot {
         self.born
     }
 
-    pub(crate) fn note_arrival(&self, date_ms: u64) {
-        self.arrival_s.store((date_ms / 1_000) as u16, Ordering::Relaxed);
+    /// Notes since when the instance has been usable, in Unix ms. 0 stands for a long time.
+    pub(crate) fn set_usable_ms(&self, date_ms: u64) {
+        self.usable_s.store(u32::try_from(date_ms / 1_000).unwrap_or(u32::MAX).max(1), Ordering::Relaxed);
     }
 
-    /// Returns the seconds since the arrival. For an old or restored instance, this can be any number.
-    pub(crate) fn age_s(&self, date_ms: u64) -> u16 {
-        ((date_ms / 1_000) as u16).wrapping_sub(self.arrival_s.load(Ordering::Relaxed))
+    pub(crate) fn usable_ms(&self) -> Option<u64> {
+        Some(u64::from(self.usable_s.load(Ordering::Relaxed)) * 1_000).filter(|ms| *ms > 0)
+    }
+
+    /// Notes that a health check has passed, so that a restored instance is known to have run.
+    pub(crate) fn note_passed_check(&self) {
+        self.usable_s.fetch_max(1, Ordering::Relaxed);
     }
 
     /// The name of the cluster that the instance belongs to.
@@ -192,7 +198,7 @@ impl Slot {
     /// The number of milliseconds without a heartbeat after which the client is late. By default, clients send a
     /// heartbeat every 5 s and are late after 6 s. The metadata of an instance can set another timeout.
     pub fn lateness_ms(&self) -> u64 {
-        self.lateness_ms.load(Ordering::Relaxed)
+        self.lateness_ms.load(Ordering::Relaxed).into()
     }
 
     /// The digest (hash) of the instance. The digest of a service is the sum of the digests of its instances.

@@ -21,6 +21,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
+use super::headline;
 use crate::error::one_line;
 use crate::model::journal::{Entry, Subject};
 use crate::model::labels::Labels;
@@ -32,6 +33,8 @@ const MAX_TEXT_BYTES: usize = 2_000;
 const MAX_LINES: usize = 10;
 /// An entry is cut off after this many characters.
 const MAX_LINE_CHARS: usize = 450;
+/// The first line is cut off after this many characters.
+const MAX_HEADLINE_CHARS: usize = 160;
 /// No name in a text has more characters than this.
 const MAX_NAME_CHARS: usize = 80;
 /// The names in a link take no more bytes than this, so that the text has room.
@@ -138,6 +141,10 @@ fn link(console: &str, entries: &[Entry]) -> Option<String> {
 fn text(Notification { node, entries, telling, labels }: &Notification, link: Option<String>) -> String {
     let link = link.map(|link| format!("\n{link}")).unwrap_or_default();
     let mut text = format!("nacre {}", harmless(node));
+    if let Some(leading) = headline::leading(entries).filter(|_| *telling != Telling::Counts) {
+        let headline = harmless(&headline::of(&as_shown(leading, labels)));
+        text = format!("nacre {headline:.MAX_HEADLINE_CHARS$}\nfrom {}", harmless(node));
+    }
     if entries.len() > 1 || *telling == Telling::Counts {
         let mut counts = BTreeMap::new();
         for entry in entries {
@@ -153,13 +160,7 @@ fn text(Notification { node, entries, telling, labels }: &Notification, link: Op
         return format!("{text}\nThe full text was refused. The journal has it, as entry {}.", first.id);
     }
     let mut shown = 0;
-    for mut entry in entries.iter().take(MAX_LINES).cloned() {
-        for subject in entry.subjects_mut() {
-            subject.namespace = labels.shown(&subject.namespace);
-        }
-        for name in [&mut entry.subject.namespace, &mut entry.subject.group, &mut entry.subject.name] {
-            *name = format!("{name:.MAX_NAME_CHARS$}");
-        }
+    for entry in entries.iter().take(MAX_LINES).map(|entry| as_shown(entry, labels)) {
         let time =
             i64::try_from(entry.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
         let line = format!(
@@ -174,6 +175,18 @@ fn text(Notification { node, entries, telling, labels }: &Notification, link: Op
         shown += 1;
     }
     if shown < entries.len() { format!("{text}\n… and {} more{link}", entries.len() - shown) } else { text + &link }
+}
+
+/// Returns an entry with the names of its namespaces, and with no long name.
+fn as_shown(entry: &Entry, labels: &Labels) -> Entry {
+    let mut entry = entry.clone();
+    for subject in entry.subjects_mut() {
+        subject.namespace = labels.shown(&subject.namespace);
+    }
+    for name in [&mut entry.subject.namespace, &mut entry.subject.group, &mut entry.subject.name] {
+        *name = format!("{name:.MAX_NAME_CHARS$}");
+    }
+    entry
 }
 
 /// Returns a text from users on one line, in a form that mentions nobody and formats nothing.
@@ -215,7 +228,8 @@ mod tests {
             "{}",
             dingtalk.url
         );
-        assert!(body["msgtype"] == "text" && body["text"]["content"].as_str().unwrap().ends_with("outage s began"));
+        let text = body["text"]["content"].as_str().unwrap();
+        assert!(body["msgtype"] == "text" && text.starts_with("nacre DOWN: s") && text.ends_with("outage s began"));
         let (_, body) = message("https://open.feishu.cn/open-apis/bot/v2/hook/t", "s", 1);
         assert_eq!(
             (&body["timestamp"], &body["sign"]),
@@ -263,7 +277,7 @@ mod tests {
         let name = "@all <at user_id=\"all\"></at> <!channel> *b* [a](http://x) &lt;\n服务".repeat(20);
         let (_, body) = message("https://qyapi.weixin.qq.com/cgi-bin/webhook/send?key=t", &name, 500);
         let text = body["text"]["content"].as_str().unwrap();
-        assert!(text.len() <= 2_048 && text.starts_with("nacre n:1: 500 × outage began\n"), "{text}");
+        assert!(text.len() <= 2_048 && text.contains("\nfrom n:1: 500 × outage began\n"), "{text}");
         assert!(
             !text.contains(['@', '<', '>', '*', '[', '&']) && !text.contains("://") && text.ends_with(" more"),
             "{text}"

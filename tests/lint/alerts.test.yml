@@ -3,14 +3,14 @@ rule_files: [../../conf/alerts.yml]
 tests:
   - interval: 1m
     input_series:
-      - { series: 'nacre_service_outage{job="j",instance="a",namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
-      - { series: 'nacre_service_outage{job="j",instance="b",namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
+      - { series: 'nacre_service_outage{job="j",namespace="shop",instance="a",namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
+      - { series: 'nacre_service_outage{job="j",namespace="shop",instance="b",namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
     alert_rule_test:
       - { alertname: NacreServiceOutage, eval_time: 8m }
       - alertname: NacreServiceOutage
         eval_time: 25m
         exp_alerts:
-          - exp_labels: { job: j, namespace_id: dev, group: G, service_name: orders, severity: critical }
+          - exp_labels: { job: j, namespace: shop, namespace_id: dev, group: G, service_name: orders, severity: critical }
             exp_annotations: { summary: "dev/G/orders has no usable instance." }
   - interval: 1m
     input_series:
@@ -123,23 +123,23 @@ tests:
             exp_annotations: { summary: "dev/G/orders has no usable instance." }
   - interval: 1m
     input_series:
-      - { series: 'nacre_cluster_members{job="j",instance="a",state="UP"}', values: "3x6 2 2 3 2x20" }
-      - { series: 'nacre_cluster_members{job="j",instance="a",state="DOWN"}', values: "0x6 1 1 0 1x20" }
+      - { series: 'nacre_cluster_members{job="j",namespace="shop",instance="a",state="UP"}', values: "3x6 2 2 3 2x20" }
+      - { series: 'nacre_cluster_members{job="j",namespace="shop",instance="a",state="DOWN"}', values: "0x6 1 1 0 1x20" }
     alert_rule_test:
       - { alertname: NacreMemberMissing, eval_time: 8m }
       - alertname: NacreMemberMissing
         eval_time: 25m
         exp_alerts:
-          - exp_labels: { job: j, severity: warning }
+          - exp_labels: { job: j, namespace: shop, severity: warning }
             exp_annotations: { summary: "Members of j that don't answer another one: 1." }
   - interval: 1m
     input_series:
-      - { series: 'nacre_service_unstable{namespace_id="dev",group="G",service_name="orders"}', values: "0x30" }
-      - { series: 'nacre_service_reduced{namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
+      - { series: 'nacre_service_unstable{namespace="shop",namespace_id="dev",group="G",service_name="orders"}', values: "0x30" }
+      - { series: 'nacre_service_reduced{namespace="shop",namespace_id="dev",group="G",service_name="orders"}', values: "0x9 1x20" }
     alert_rule_test:
       - { alertname: NacreServiceDegraded, eval_time: 8m }
       - alertname: NacreServiceDegraded
         eval_time: 25m
         exp_alerts:
-          - exp_labels: { namespace_id: dev, group: G, service_name: orders, severity: warning }
+          - exp_labels: { namespace: shop, namespace_id: dev, group: G, service_name: orders, severity: warning }
             exp_annotations: { summary: "dev/G/orders keeps failing, or has too few instances." }

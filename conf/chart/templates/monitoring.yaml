@@ -34,6 +34,8 @@ spec:
     {{- /* `metric{a="b"}` first becomes `metric{job="JOB"}{a="b"}`, and then the two selectors are joined. */}}
     {{- $limited := printf "${1}{job=%q}" $job | regexReplaceAll `\b(nacre_\w+|up|ALERTS)\b` (replace `{job="nacre"}` "" .expr) }}
     {{- $_ := set . "expr" (replace "}{" "," $limited) }}
+    {{- /* An AlertmanagerConfig only gets alerts with its namespace, and an absent node has no series that names one. */}}
+    {{- $_ := set .labels "namespace" $.Release.Namespace }}
   {{- end }}
 {{- end }}
 ---

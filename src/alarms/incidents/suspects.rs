@@ -1,7 +1,9 @@
 //! Chooses the changes that may have caused an incident.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
+use super::board::Board;
+use super::state::State;
 use crate::model::ServiceKey;
 use crate::model::configuration::Key;
 use crate::model::journal::{Action, Entry, Kind, Subject, Suspect};
@@ -10,15 +12,37 @@ use crate::model::journal::{Action, Entry, Kind, Subject, Suspect};
 pub(super) const SPAN_MS: u64 = 600_000;
 /// An incident names at most this many suspects.
 const MAX_SUSPECTS: usize = 3;
+/// Falls that are this many ms before the latest one have no suspects.
+const RELATED_MS: u64 = 3_600_000;
+
+/// For each service, the keys that its lost instances have listened to.
+pub(super) type Listened = HashMap<ServiceKey, BTreeSet<Key>>;
+
+/// Returns the times of the failures that the suspects of an incident may have caused.
+pub(super) fn failures_ms(state: &State) -> Vec<u64> {
+    let falls = state.falls.counted().chain(state.first()).map(|fall| fall.at_ms);
+    let mut times: Vec<_> = falls.chain(state.watch.iter().map(|watch| watch.loss.at_ms)).chain(state.low_ms).collect();
+    let latest_ms = times.iter().copied().max().unwrap_or_default();
+    times.retain(|ms| latest_ms - ms <= RELATED_MS);
+    times
+}
+
+/// Gives the incidents that begin among the `entries` their suspects.
+pub(super) fn name(board: &mut Board, entries: &mut [Entry], listened: &Listened, changes: &[Entry]) {
+    for entry in entries.iter_mut().filter(|entry| entry.action == Action::Began) {
+        let Some(key) = entry.subject.service() else { continue };
+        let Some(state) = board.states.get_mut(&key) else { continue };
+        let keys = listened.get(&key).cloned().unwrap_or_default();
+        entry.hints.suspects = among(changes, &key, &keys, &failures_ms(state));
+        let of_outage = state.watch.as_mut().filter(|_| entry.subject.kind == Kind::Outage);
+        of_outage.map_or(&mut state.suspects, |watch| &mut watch.suspects).clone_from(&entry.hints.suspects);
+        board.changed.insert(key);
+    }
+}
 
 /// Returns the suspects for the failures of `service`, whose instances have `listened` to these keys.
 /// `changes` are ordered from the newest to the oldest.
-pub(super) fn among(
-    changes: &[Entry],
-    service: &ServiceKey,
-    listened: &BTreeSet<Key>,
-    failures_ms: &[u64],
-) -> Vec<Suspect> {
+fn among(changes: &[Entry], service: &ServiceKey, listened: &BTreeSet<Key>, failures_ms: &[u64]) -> Vec<Suspect> {
     let own = (&*service.namespace, service.group(), service.plain_name());
     let listened: HashSet<Subject> = listened.iter().map(Subject::of_configuration).collect();
     let concerns = |Entry { subject, action, .. }: &Entry| match subject.kind {

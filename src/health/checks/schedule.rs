@@ -174,6 +174,9 @@ impl Schedule {
             && let Some(cluster) = self.clusters.get(&instance.cluster)
         {
             cluster.times.set_failure(&instance.slot, failure);
+            if failure.is_none() {
+                instance.slot.note_passed_check();
+            }
         }
     }
 
