@@ -61,7 +61,7 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     });
     for_each(
         "nacre_service_reduced",
-        "Whether the service is below its minimum, or half of its instances have crashed.",
+        "Whether the service is below its minimum, or has half of its usual number or fewer.",
         |one| matches!(one.incident, Some(Form::Reduced { .. })).into(),
     );
     page.gauge("nacre_services_without_metrics", "Services beyond nacre.metrics.max-services.")

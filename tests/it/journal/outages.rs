@@ -1,5 +1,7 @@
 //! Tests incidents and their notifications, with a receiver on the loopback interface.
 
+use std::collections::HashSet;
+use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
@@ -13,6 +15,7 @@ use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
+use crate::program::succeed;
 use crate::receiver::{CLOSE, ReceivedRequest, reply, serve};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -129,15 +132,63 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
 
 #[test]
 fn instances_that_die_while_the_node_is_down_are_an_outage_and_those_that_return_are_none() {
-    let mut server = Server::configured(&[], "nacre.journal.outage-ms=4000\nnacre.restore.max-downtime-ms=0");
+    let mut server = Server::configured(&[], "nacre.journal.outage-ms=1000\nnacre.restore.max-downtime-ms=0");
     for service in ["dead", "alive"] {
         server.register(service, "10.0.0.1", 80, KEEP);
     }
     server.term();
     std::thread::sleep(Duration::from_millis(20));
     server.restart();
+    // Applications have ten times the wait before an outage to start.
+    std::thread::sleep(Duration::from_secs(3));
     server.change("PUT", "/v1/ns/instance/beat?serviceName=alive&ip=10.0.0.1&port=80");
     wait_for_lines(&server, "kind=outage", "name action cause", &["dead began downtime"]);
+}
+
+#[test]
+fn a_node_reports_its_own_crash_loop_and_then_that_it_is_well() {
+    let receiver = Receiver::start();
+    let mut server = Server::configured(&[], &(receiver.properties(1_000) + "nacre.incidents.unstable-ms=20000"));
+    for end in [Server::term_and_restart as fn(&mut Server); 3].into_iter().chain([Server::crash as _; 3]) {
+        std::thread::sleep(Duration::from_millis(1_500));
+        assert_eq!(entries(&server, "kind=trouble"), [] as [Value; 0]);
+        end(&mut server);
+    }
+    receiver.wait_for("trouble crashes ended");
+    let requests = receiver.requests.lock().unwrap();
+    let texts: Vec<_> = requests.iter().map(|(body, _)| body["text"].as_str().unwrap()).collect();
+    assert!(texts.len() == 2 && texts[0].starts_with("nacre NODE ALERT: crashes, "), "{texts:?}");
+    assert!(texts[1].starts_with("nacre OK: ") && texts[1].ends_with("the node has stopped crashing"), "{texts:?}");
+}
+
+/// Each program was killed with three open incidents. The first has the memos of 0.5.0, and is that of commit 46568dbc.
+/// The second is that of commit 5d288f2a.
+#[test]
+fn stored_incidents_go_on_and_end() {
+    for name in ["earlier", "killed"] {
+        let archive = format!("{}/tests/upgrade/data/incidents/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+        let mut server = Server::stopped(&[], |home| {
+            succeed(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(home));
+        });
+        server.configure(
+            "nacre.journal.outage-ms=1000\nnacre.incidents.unstable-ms=1000\nnacre.journal.retention-days=36500",
+        );
+        server.restart();
+        for service in ["down", "unstable", "reduced"] {
+            server.register(service, "127.0.0.1", 1, KEEP);
+        }
+        let told = |service: &str| entries(&server, &format!("kind=outage,incident&serviceName={service}"));
+        for service in ["down", "unstable"] {
+            wait_for_value(PATIENCE, service, ["began", "ended"], || lines(&told(service), "action"));
+        }
+        assert!(server.fetch("/").text().contains("Only 1 of 2 instances"), "{name}");
+        server.crash();
+        [1, 2].into_iter().for_each(|port| server.register("reduced", "127.0.0.1", port, KEEP));
+        wait_for_lines(&server, "kind=incident&serviceName=reduced", "action", &["began", "ended"]);
+        let all = entries(&server, "kind=outage,incident");
+        let references: HashSet<_> = all.iter().map(|entry| (&entry["name"], &entry["reference"])).collect();
+        assert_eq!((all.len(), references.len()), (6, 3), "{name}: {all:#?}");
+    }
 }
 
 #[test]
