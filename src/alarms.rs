@@ -47,6 +47,8 @@ pub(crate) trait Node: Send + Sync + 'static {
     fn awake_ms(&self) -> u64;
     /// Returns when the node has started, in Unix ms.
     fn started_ms(&self) -> u64;
+    /// Returns for how many ms the node was down before its start, or 0 if that is not known.
+    fn downtime_ms(&self) -> u64;
     /// Whether the previous run has ended without an orderly stop.
     fn has_crashed(&self) -> bool;
     fn address(&self) -> String;

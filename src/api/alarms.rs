@@ -19,7 +19,6 @@ use crate::os::task::spawn_blocking;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::JournalSettings;
-use crate::store::Ending;
 use crate::store::budget::{Fullness, NO_COMPACTION, with_advice};
 
 /// The texts are a trouble when they take this share of the quota, in percent.
@@ -104,8 +103,12 @@ impl Node for App {
         self.console.restart.started_ms
     }
 
+    fn downtime_ms(&self) -> u64 {
+        self.console.restart.report.downtime_ms.unwrap_or_default()
+    }
+
     fn has_crashed(&self) -> bool {
-        self.commit.last_ending != Ending::Closed
+        self.commit.last_ending.is_crash()
     }
 
     fn address(&self) -> String {

@@ -29,6 +29,10 @@ fn lag_ms(max_downtime_ms: u64) -> u64 {
 }
 
 impl Ending {
+    pub(crate) fn is_crash(self) -> bool {
+        self != Self::Closed
+    }
+
     /// Returns the downtime that counts if `unseen_ms` have passed since the last noted time. The node may have run
     /// on for a while, so a downtime only exceeds `max_downtime_ms` if that is certain.
     pub(crate) fn downtime_ms(self, unseen_ms: u64, max_downtime_ms: u64) -> u64 {

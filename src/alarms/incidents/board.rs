@@ -32,7 +32,7 @@ pub(super) struct Board {
     pub(super) changed: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
     /// The names of the namespaces as of the last look.
-    labels: Labels,
+    pub(super) labels: Labels,
 }
 
 fn usable(registry: &Registry, key: &ServiceKey) -> usize {
@@ -51,32 +51,29 @@ fn essence(state: &State) -> impl PartialEq + use<> {
 }
 
 impl Board {
-    /// Begins with the stored `states`. Each count is made to agree with the registry as it was before the `reports`.
-    pub(super) fn restored(
-        states: HashMap<ServiceKey, Box<State>>,
-        registry: &Registry,
-        reports: &[(ServiceKey, Report)],
-        now: Now,
-    ) -> Self {
-        let mut board = Self { states, ..Self::default() };
-        for (key, state) in board.states.iter_mut().filter(|(_, state)| !state.is_at_rest()) {
-            state.resume(now);
-            board.changed.insert(key.clone());
+    /// Continues with stored states. Each count is made to agree with the registry as it was before the `reports`.
+    pub(super) fn resume(&mut self, registry: &Registry, reports: &[(ServiceKey, Report)], downtime_ms: u64, now: Now) {
+        for (key, state) in &mut self.states {
+            // Nobody knows what was usable meanwhile, so the downtime makes no number usual, and no job a service.
+            state.count.times_mut().filter(|ms| **ms > 0).for_each(|ms| *ms += downtime_ms);
+            if !state.is_at_rest() {
+                state.resume(now);
+                self.changed.insert(key.clone());
+            }
         }
         let services = registry.services().into_iter().map(|service| service.key().clone());
-        let mut all: HashMap<_, _> = services.chain(board.states.keys().cloned()).map(|key| (key, None)).collect();
+        let mut all: HashMap<_, _> = services.chain(self.states.keys().cloned()).map(|key| (key, None)).collect();
         for (key, report) in reports {
             if let Report::Swing(swing) = report {
                 all.insert(key.clone(), Some(swing.before));
             }
         }
         for (key, before) in all {
-            board.catch_up(registry, &key, before.unwrap_or_else(|| usable(registry, &key)), now);
+            self.catch_up(registry, &key, before.unwrap_or_else(|| usable(registry, &key)), now);
             if minimum(registry, &key) > 0 {
-                board.note(registry, &key, Report::Minimum, now, &mut Vec::new());
+                self.note(registry, &key, Report::Minimum, now, &mut Vec::new());
             }
         }
-        board
     }
 
     /// Notes what has changed while nobody counted. Instances that are presumed dead have crashed, and others have left.

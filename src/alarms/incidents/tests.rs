@@ -34,6 +34,7 @@ struct Node {
     is_apart: bool,
     is_halted: bool,
     started_s: u64,
+    alive_s: u64,
     unsettled_s: u64,
     seconds: u64,
     jumped_ms: u64,
@@ -67,6 +68,7 @@ impl Node {
     }
 
     fn look(&mut self) {
+        self.alive_s = self.seconds + 1;
         self.unsettled_s = if self.is_apart { self.seconds } else { self.unsettled_s };
         let mut reports = self.feed.take_reports();
         for (_, report) in &mut reports {
@@ -130,7 +132,8 @@ impl Node {
                 (self.feed, self.is_halted) = Default::default();
                 [self.started_s, self.unsettled_s] = [self.seconds; 2];
                 let (states, _) = memos::read([self.memos.clone().into_iter().collect(), vec![], vec![], vec![]], 0);
-                self.board = Board::restored(states, &self.registry, &[], self.now());
+                self.board = Board { states, ..Board::default() };
+                self.board.resume(&self.registry, &[], self.seconds.saturating_sub(self.alive_s) * 1_000, self.now());
                 self.registry.begin(now.ms);
             }
             _ => panic!("unknown step {verb}"),

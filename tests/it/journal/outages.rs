@@ -134,7 +134,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
 fn instances_that_die_while_the_node_is_down_are_an_outage_and_those_that_return_are_none() {
     let mut server = Server::configured(&[], "nacre.journal.outage-ms=1000\nnacre.restore.max-downtime-ms=0");
     for service in ["dead", "alive"] {
-        server.register(service, "10.0.0.1", 80, KEEP);
+        [80, 81].into_iter().for_each(|port| server.register(service, "10.0.0.1", port, KEEP));
     }
     server.term();
     std::thread::sleep(Duration::from_millis(20));
@@ -174,8 +174,8 @@ fn stored_incidents_go_on_and_end() {
             "nacre.journal.outage-ms=1000\nnacre.incidents.unstable-ms=1000\nnacre.journal.retention-days=36500",
         );
         server.restart();
-        for service in ["down", "unstable", "reduced"] {
-            server.register(service, "127.0.0.1", 1, KEEP);
+        for (service, port) in [("down", 1), ("down", 2), ("unstable", 1), ("reduced", 1)] {
+            server.register(service, "127.0.0.1", port, KEEP);
         }
         let told = |service: &str| entries(&server, &format!("kind=outage,incident&serviceName={service}"));
         for service in ["down", "unstable"] {

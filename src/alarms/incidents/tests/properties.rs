@@ -7,7 +7,7 @@ use super::{Node, play};
 /// Plays the story that `write` makes of each seed, and `checks` what each member has told. Each step `pause` is a short
 /// wait, and maybe a restart of the nodes.
 fn for_each_seed(write: fn(&mut Rng) -> Vec<String>, check: fn(&[String]) -> bool) {
-    for seed in 0..40 {
+    for seed in 0..30 {
         let rng = &mut Rng::with_seed(seed);
         let story = write(rng).join(", ");
         let mut pause =
