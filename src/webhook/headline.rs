@@ -27,7 +27,7 @@ pub(super) fn of(entry: &Entry) -> String {
             format!("{}: {name} {rest}{cause}", form.to_uppercase())
         }
         (Kind::Trouble, Action::Began) => format!("NODE ALERT: {name}, {detail}"),
-        (Kind::Trouble, Action::Ended) => format!("OK: {name} is well again, {detail}"),
+        (Kind::Trouble, Action::Ended) => format!("OK: {name}, {detail}"),
         (_, Action::Dismissed) => format!("DISMISSED: {name}"),
         (_, Action::Ended) if Ending::of(entry) != Ending::Well => {
             format!("CLOSED: {name}, {}", cause.unwrap_or(gist))

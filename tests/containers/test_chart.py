@@ -67,6 +67,7 @@ class Chart(unittest.TestCase):
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]
         self.assertEqual(text.count("- alert:"), (ROOT / "conf/alerts.yml").read_text().count("- alert:"))
+        self.assertEqual(text.count("- alert:"), text.count("namespace: shop"))
         series = {"up": 0, "nacre_build_info": 1, "nacre_store_healthy": 0}
         tests = [
             {

@@ -20,7 +20,7 @@ use crate::registry::Registry;
 const MAX_STATES: usize = 40_000;
 /// One comparison is about no more services than this.
 const MAX_COMPARED: usize = 2_000;
-/// One look stores no more states at rest than this. A start makes up for what is not stored.
+/// One look stores this many states at rest, unless too many wait. A start makes up for what is not stored.
 const MAX_STORED: usize = 100;
 /// A write-off outlasts the week, because a member that was away takes the service for usable until its return.
 const WRITE_OFF_MS: u64 = 4 * WEEK_MS;
@@ -169,14 +169,15 @@ impl Board {
         entries
     }
 
-    /// Returns the memos to write with these `entries`. States at rest only get one while the journal has `room` for that of each service.
+    /// Returns the memos to write with the `entries`. States at rest only get one while there is `room` for all states.
     pub(super) fn take_memos(&mut self, entries: &[Entry], room: usize) -> Vec<Memo> {
         let told: HashSet<_> = entries.iter().filter_map(|entry| entry.subject.service()).collect();
+        let limit = if self.changed.len() > MAX_STATES { usize::MAX } else { MAX_STORED };
         let mut memos = Vec::new();
         self.changed.retain(|key| {
             let state = self.states.get(key).map(Box::as_ref);
             let is_urgent = state.is_some_and(|state| !state.is_at_rest() || state.written_off_ms.is_some());
-            let may_wait = !is_urgent && !told.contains(key) && memos.len() >= MAX_STORED;
+            let may_wait = !is_urgent && !told.contains(key) && memos.len() >= limit;
             memos.extend((!may_wait).then(|| memos::of(key, state.filter(|_| is_urgent || self.states.len() <= room))));
             may_wait
         });

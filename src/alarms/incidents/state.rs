@@ -68,7 +68,8 @@ impl State {
     pub(super) fn is_at_rest(&self) -> bool {
         let is_timed = self.low_ms.or(self.demanded_ms).or(self.stirred_ms).is_some();
         let is_waiting = is_timed || self.watch.is_some() || self.minimum > 0;
-        !is_waiting && self.phase == Phase::Waiting && self.count.leavers == 0 && self.falls.marks.is_empty()
+        let is_short = self.count.leavers > 0 || (self.count.usable > 0 && self.count.is_halved());
+        !is_waiting && !is_short && self.phase == Phase::Waiting && self.falls.marks.is_empty()
     }
 
     pub(super) fn is_open(&self) -> bool {

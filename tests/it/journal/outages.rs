@@ -174,7 +174,7 @@ fn stored_incidents_go_on_and_end() {
             "nacre.journal.outage-ms=1000\nnacre.incidents.unstable-ms=1000\nnacre.journal.retention-days=36500",
         );
         server.restart();
-        for (service, port) in [("down", 1), ("down", 2), ("unstable", 1), ("reduced", 1)] {
+        for (service, port) in [("down", 1), ("down", 2), ("unstable", 1), ("unstable", 2), ("reduced", 1)] {
             server.register(service, "127.0.0.1", port, KEEP);
         }
         let told = |service: &str| entries(&server, &format!("kind=outage,incident&serviceName={service}"));
