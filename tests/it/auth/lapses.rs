@@ -20,7 +20,8 @@ fn alerts(server: &Server) -> String {
 
 /// Waits until the journal has this many beginnings and ends of the alert.
 fn wait_for_entries(server: &Server, count: usize) {
-    wait_for_value(PATIENCE, "the entries of the alert", count, || alerts(server).matches("was on before").count());
+    let told = || ["was on before", "as intended again"].map(|words| alerts(server).matches(words).count());
+    wait_for_value(PATIENCE, "the entries of the alert", [count.div_ceil(2), count / 2], told);
 }
 
 fn restart_with(server: &mut Server, properties: &str) {

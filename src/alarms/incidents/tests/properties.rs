@@ -49,7 +49,7 @@ fn a_wanted_service_that_stays_empty_is_reported_once() {
 fn a_service_without_young_falls_that_keeps_its_usual_number_is_silent() {
     let write = |rng: &mut Rng| {
         let size = rng.choice([1, 2, 3, 4, 12]).unwrap();
-        let mut story = vec![format!("start 1-{size}, need {}, wait 40, skip 90000", rng.usize(..=size))];
+        let mut story = vec![format!("start 1-{size}, need {}, wait 40, skip 90000, wait 1", rng.usize(..=size))];
         story.extend(rng.bool().then(|| "subscribe".to_owned()));
         for turn in 0..4 {
             let old = turn * 100 + 1..=turn * 100 + size;
