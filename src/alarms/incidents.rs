@@ -237,7 +237,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
         let look = move || look(&*looking, wants_all, checks_demands).unwrap_or_default();
         // An idle node keeps no thread for this.
         let may_have_demands = checks_demands && node.push().subscription_count() + node.push().streams().count() > 0;
-        let is_idle = !may_have_demands && !journal.has_reports() && incidents.board.lock().is_idle();
+        let is_idle = !may_have_demands && !journal.has_reports() && !incidents.board.lock().is_busy;
         let keys = if is_idle { Vec::new() } else { spawn_blocking(look).await.unwrap_or_default() };
         let may_lack_outage = wants_all && (incidents.is_prompted.swap(false, Relaxed) || !was_settled);
         if !keys.is_empty() || (may_lack_outage && node.is_member()) {

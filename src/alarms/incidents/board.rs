@@ -30,6 +30,8 @@ pub(super) struct Board {
     pub(super) states: HashMap<ServiceKey, Box<State>>,
     /// The services whose memos are outdated.
     pub(super) changed: HashSet<ServiceKey>,
+    /// Whether a state may not be at rest. This spares an idle node the search for one.
+    pub(super) is_busy: bool,
     pub(super) mutes: Mutes,
     /// The names of the namespaces as of the last look.
     pub(super) labels: Labels,
@@ -58,6 +60,7 @@ impl Board {
             state.count.times_mut().filter(|ms| **ms > 0).for_each(|ms| *ms += downtime_ms);
             if !state.is_at_rest() {
                 state.resume(now);
+                self.is_busy = true;
                 self.changed.insert(key.clone());
             }
         }
@@ -101,6 +104,7 @@ impl Board {
         if self.states.len() >= MAX_STATES && !self.states.contains_key(key) {
             return None;
         }
+        self.is_busy = true;
         let state = self.states.entry(key.clone()).or_default();
         if state.counted_ms.is_none() && usable > 0 {
             state.count.assume(usable, now.ms);
@@ -111,10 +115,6 @@ impl Board {
 
     fn is_muted(&self, key: &ServiceKey) -> bool {
         self.mutes.cover(&self.labels, [&key.namespace, key.group(), key.plain_name()])
-    }
-
-    pub(super) fn is_idle(&self) -> bool {
-        self.changed.is_empty() && self.states.values().all(|state| state.is_at_rest())
     }
 
     fn note(&mut self, registry: &Registry, key: &ServiceKey, report: Report, now: Now, entries: &mut Vec<Entry>) {
@@ -165,6 +165,7 @@ impl Board {
             self.changed.extend(state.counted_ms.or(state.written_off_ms).map(|_| key.clone()));
             false
         });
+        self.is_busy = !self.changed.is_empty() || states.values().any(|state| !state.is_at_rest());
         self.states = states;
         entries
     }

@@ -68,6 +68,7 @@ impl Node {
     }
 
     fn look(&mut self) {
+        assert!(self.board.is_busy || self.board.states.values().all(|state| state.is_at_rest()));
         self.alive_s = self.seconds + 1;
         self.unsettled_s = if self.is_apart { self.seconds } else { self.unsettled_s };
         let mut reports = self.feed.take_reports();
