@@ -86,6 +86,7 @@ impl Board {
         let is_known = |one: &&State| one.counted_ms.or(one.written_off_ms).is_some() || one.watch.is_some();
         let known = self.states.get(key).map(Box::as_ref).filter(is_known).map(|state| state.count.usable);
         let mut swing = Swing { at_ms: now.ms, ..Swing::new(known.unwrap_or(usable + dead.len())) };
+        swing.is_no_job |= usable + dead.len() > 1;
         swing.orderly = swing.before.saturating_sub(usable + dead.len());
         while swing.after != usable {
             swing.step(swing.after < usable, true, now.ms);
