@@ -19,7 +19,7 @@ use crate::program::succeed;
 use crate::receiver::{CLOSE, ReceivedRequest, reply, serve};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::{wait_for_count, wait_for_value, wait_until};
+use crate::wait::{wait_for_count, wait_for_part, wait_for_value, wait_until};
 
 /// An instance with these metadata is gone a second after its registration.
 const DYING: &str =
@@ -177,14 +177,16 @@ fn stored_incidents_go_on_and_end() {
         for (service, port) in [("down", 1), ("down", 2), ("unstable", 1), ("unstable", 2), ("reduced", 1)] {
             server.register(service, "127.0.0.1", port, KEEP);
         }
-        let told = |service: &str| entries(&server, &format!("kind=outage,incident&serviceName={service}"));
-        for service in ["down", "unstable"] {
-            wait_for_value(PATIENCE, service, ["began", "ended"], || lines(&told(service), "action"));
-        }
+        // Entries are in the order of their dates, and this machine's clock may be behind that of the archive.
+        let wait_for_end = |server: &Server, service: &str| {
+            let query = format!("kind=outage,incident&serviceName={service}");
+            wait_for_part(PATIENCE, "ended", || lines(&entries(server, &query), "action").concat());
+        };
+        ["down", "unstable"].into_iter().for_each(|service| wait_for_end(&server, service));
         assert!(server.fetch("/").text().contains("Only 1 of 2 instances"), "{name}");
         server.crash();
         [1, 2].into_iter().for_each(|port| server.register("reduced", "127.0.0.1", port, KEEP));
-        wait_for_lines(&server, "kind=incident&serviceName=reduced", "action", &["began", "ended"]);
+        wait_for_end(&server, "reduced");
         let all = entries(&server, "kind=outage,incident");
         let references: HashSet<_> = all.iter().map(|entry| (&entry["name"], &entry["reference"])).collect();
         assert_eq!((all.len(), references.len()), (6, 3), "{name}: {all:#?}");
