@@ -14,9 +14,10 @@ pub(super) const SAME_FALL_MS: u64 = 10_000;
 const MOMENT_MS: u64 = 5_000;
 /// A process needs at least this many ms to come back and die again.
 const AGAIN_MS: u64 = 1_000;
+/// Falls at this many moments make their subject unstable.
 pub(super) const MOMENTS: usize = 3;
 
-/// Times are Unix ms.
+/// The recent falls of one subject, and what follows from them. Times are Unix ms.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Falls {
     /// They are in the order of their times, each with whether this member has only heard of it from another.
@@ -50,7 +51,8 @@ impl Falls {
         same.min_by_key(|(_, known)| known.at_ms.abs_diff(fall.at_ms)).map(|(index, _)| index)
     }
 
-    /// Adds what this member has seen, or a peer. Returns how many crashes were news: all, if there are too many to tell.
+    /// Adds a fall, or merges it into its known mark. Returns 1 if it is a crash that was not known, and otherwise 0. If
+    /// its moment is full, further crashes may have no mark, so the result is `usize::MAX`.
     pub(super) fn add(&mut self, fall: &Fall, is_hearsay: bool) -> usize {
         let known = self.find(fall).and_then(|index| self.marks.get_mut(index));
         if let Some((known, was_hearsay)) = known.filter(|(_, was_hearsay)| is_hearsay || *was_hearsay) {

@@ -18,7 +18,7 @@ const JOB_TIMES: u64 = 20;
 /// Beyond this many steps above the usual number, each step replaces the previous one.
 const MAX_STEPS: usize = 16;
 
-/// Times are Unix ms.
+/// The present and the usual number of usable instances of one service. Times are Unix ms.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Count {
     pub(super) usable: usize,
@@ -34,7 +34,7 @@ pub(super) struct Count {
     /// Since when the service has had a usable instance without a break.
     pub(super) up_ms: u64,
     pub(super) came_ms: Option<u64>,
-    /// The last day on which the service was usable and behaved unlike a job.
+    /// When the service last was usable and behaved unlike a job.
     served_ms: u64,
 }
 
