@@ -16,6 +16,7 @@ imagePullSecrets: []
 fullnameOverride: ""
 
 # The lines of application.properties, such as `nacre.log.level: debug`. A change restarts the pods.
+# `off` needs no quotes, but a text that only looks like a number or a boolean does, such as "007" or "no".
 properties: {}
 
 auth:

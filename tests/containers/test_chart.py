@@ -1,6 +1,7 @@
 """Tests what the chart renders and refuses. This needs no API server."""
 
 import json
+import re
 import tempfile
 import textwrap
 import unittest
@@ -13,6 +14,23 @@ MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.p
 
 def render(*flags, **options):
     return run("helm", "template", "nacre", "conf/chart", *flags, **options)
+
+
+def parse(manifest):
+    """Returns the objects of a manifest by `KIND/NAME`. Python has no YAML parser, so Helm reads them as values."""
+    documents = re.split(r"^---\n", manifest, flags=re.MULTILINE)[1:]
+    values = "objects:\n" + "".join("-\n" + textwrap.indent(document, "  ") for document in documents)
+    with tempfile.TemporaryDirectory() as chart:
+        Path(chart, "Chart.yaml").write_text("{apiVersion: v2, name: json, version: 1.0.0}")
+        Path(chart, "templates").mkdir()
+        Path(chart, "templates/json.yaml").write_text("{{ toJson .Values }}")
+        printed = run("helm", "template", chart, "--values=-", input=values)
+    items = json.loads(printed[printed.index("{") :])["objects"]
+    return {f"{item['kind']}/{item['metadata']['name']}": item for item in items}
+
+
+def pod_of(objects):
+    return objects["StatefulSet/nacre"]["spec"]["template"]["spec"]
 
 
 class Chart(unittest.TestCase):
@@ -53,6 +71,7 @@ class Chart(unittest.TestCase):
             ("backups.enabled=false,backups.existingClaim=a", "needs backups.enabled"),
             ("metrics.serviceMonitor.enabled=true", "needs metrics.enabled"),
             ("metrics.enabled=true,metrics.prometheusRule.enabled=true", "needs metrics.serviceMonitor"),
+            ("properties.nacre.grpc.port=9000", "decides on nacre.grpc.port"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -63,6 +82,45 @@ class Chart(unittest.TestCase):
         text = render(*flags, input=json.dumps({"properties": properties})).split("properties: |\n")[1]
         lines = textwrap.dedent(text).strip().splitlines()
         self.assertEqual(lines, [r"a={{ x }} # \\ 商店\nb=c", "d.e=3600000000", "d.f=false", "g=h,i"])
+
+    def test_a_bare_off_reaches_each_property_that_knows_the_word(self):
+        described = re.findall(r"((?:^# .*\n)+)#([\w.-]+)=", (ROOT / "conf/application.properties").read_text(), re.M)
+        names = [name for comment, name in described if re.search(r"(:|,|\bor|\b[Ww]ith)[\s#]+off\b", comment)]
+        self.assertLessEqual({"nacre.grpc.port", "nacre.log.level", "nacre.store.durability"}, set(names))
+        values = "properties:\n" + "".join(f"  {name}: off\n" for name in names)
+        lines = parse(render("--values=-", input=values))["ConfigMap/nacre"]["data"]["application.properties"]
+        self.assertCountEqual(lines.split(), [f"{name}=off" for name in names])
+
+    def test_properties_variables_and_arguments_keep_their_meaning(self):
+        values = """
+            properties:
+              nacre: {log: {level: off, files: off}, journal.on-disk: true}
+              numbers: [1000000, 1.4]
+            extraEnv:
+              - {name: NACRE_STORE_DURABILITY, value: off}
+              - {name: RUST_LOG, value: off}
+              - {name: NACRE_TLS_REQUIRED, value: false}
+              - {name: NACRE_JOURNAL_MAX_BYTES, value: 100000000}
+              - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            extraArgs: [--durability, off, --preload-namespace, 20270102]
+            backups: {enabled: off}
+        """
+        objects = parse(render("--values=-", input=textwrap.dedent(values)))
+        self.assertCountEqual(
+            objects["ConfigMap/nacre"]["data"]["application.properties"].split(),
+            ["nacre.log.level=off", "nacre.log.files=false", "nacre.journal.on-disk=true", "numbers=1000000,1.4"],
+        )
+        (container,) = pod_of(objects)["containers"]
+        self.assertEqual([entry.get("value") for entry in container["env"]], ["off", "off", "false", "100000000", None])
+        self.assertEqual(container["args"], ["--durability", "off", "--preload-namespace", "20270102"])
+
+    def test_a_value_that_yaml_has_changed_for_good_is_refused(self):
+        for values, reason in [
+            ("properties: {nacre.notify.secret: 12345678901234567891}", "nacre.notify.secret has too many digits"),
+            ("podAnnotations: {buffering: off}", "got boolean, want string"),
+        ]:
+            with self.subTest(values), self.assertRaisesRegex(Failed, reason):
+                render("--values=-", input=values)
 
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]

@@ -18,7 +18,9 @@
 {{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
-{{- $owned := list "server.port" "nacos.server.main.port" "nacre.grpc.port" "nacos.member.list" "nacos.standalone" }}
+{{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}
+{{- /* The Services need the number of the gRPC port, but nothing needs that port to be open. */}}
+{{- if ne (get $given "nacregrpcport" | lower) "off" }}{{ $owned = append $owned "nacre.grpc.port" }}{{ end }}
 {{- range include "nacre.variables" . | fromYamlArray }}{{ $owned = append $owned .name }}{{ end }}
 {{- range $owned }}
   {{- if hasKey $given (include "nacre.canonical" .) }}

@@ -23,7 +23,13 @@ config.linkerd.io/opaque-ports: "8848,9848"
 
 {{/* The text of a value. Helm reads the numbers of a file as floats, and would print large ones with an exponent. */}}
 {{- define "nacre.text" -}}
-{{- if kindIs "slice" . }}{{ join "," . }}{{ else if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- if kindIs "slice" . }}
+  {{- range $index, $item := without . nil }}{{ if $index }},{{ end }}{{ include "nacre.text" $item }}{{ end }}
+{{- else if kindIs "string" . }}
+  {{- . }}
+{{- else }}
+  {{- toJson . }}
+{{- end }}
 {{- end }}
 
 {{/* The bytes of a size as Kubernetes writes it. */}}

@@ -9,9 +9,45 @@
 {{- if kindIs "map" $value }}
 {{- include "nacre.lines" (list (print (first $) $name ".") $value) }}
 {{- else if not (kindIs "invalid" $value) }}
-{{ first $ }}{{ $name }}={{ include "nacre.text" $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
+{{- $text := include "nacre.setting" (list (print (first $) $name) $value) }}
+{{ first $ }}{{ $name }}={{ $text | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/*
+Takes the name and the value of a property or a variable, and returns the text for nacre. Helm reads a bare `off` as
+false, so the settings that know `off` but not `false` get their word back.
+*/}}
+{{- define "nacre.setting" -}}
+{{- $name := first . }}
+{{- $value := last . }}
+{{- /* Helm has already rounded a number above 2^53. */}}
+{{- if and (kindIs "float64" $value) (ge (float64 $value) 9007199254740992.0) }}
+  {{- fail (printf "The value of %s has too many digits for a number. Put it in quotes." $name) }}
+{{- end }}
+{{- $knowsOff := has (include "nacre.canonical" $name) (list "nacregrpcport" "nacreloglevel" "nacrestoredurability" "rustlog") }}
+{{- if and $knowsOff (eq (toJson $value) "false") }}off{{ else }}{{ include "nacre.text" $value }}{{ end }}
+{{- end }}
+
+{{/* `extraEnv` as a JSON array. Kubernetes only takes a string as the value of a variable. */}}
+{{- define "nacre.extraEnv" -}}
+{{- $variables := .Values.extraEnv | default list | deepCopy }}
+{{- range $variables }}
+  {{- if not (kindIs "invalid" .value) }}
+    {{- $_ := set . "value" (include "nacre.setting" (list .name .value)) }}
+  {{- end }}
+{{- end }}
+{{- toJson $variables }}
+{{- end }}
+
+{{/* `extraArgs` as a JSON array of strings. No flag takes `false`, so that is a bare `off`. */}}
+{{- define "nacre.extraArgs" -}}
+{{- $arguments := list }}
+{{- range .Values.extraArgs }}
+  {{- $arguments = append $arguments (ternary "off" (include "nacre.text" .) (eq (toJson .) "false")) }}
+{{- end }}
+{{- toJson $arguments }}
 {{- end }}
 
 {{/* The form in which nacre compares names: `server.port` and SERVER_PORT both become `serverport`. */}}
@@ -30,8 +66,8 @@
   {{- end }}
   {{- $_ := set $given $name $line._1 }}
 {{- end }}
-{{- range .Values.extraEnv }}
-  {{- $_ := set $given (include "nacre.canonical" .name) (.value | default "" | toString) }}
+{{- range include "nacre.extraEnv" . | fromJsonArray }}
+  {{- $_ := set $given (include "nacre.canonical" .name) (.value | default "") }}
 {{- end }}
 {{- toJson $given }}
 {{- end }}

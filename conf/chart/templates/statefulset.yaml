@@ -56,7 +56,7 @@ spec:
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
-          {{- with concat (include "nacre.variables" . | fromYamlArray) (.Values.extraEnv | default list) }}
+          {{- with concat (include "nacre.variables" . | fromYamlArray) (include "nacre.extraEnv" . | fromJsonArray) }}
           env:
             {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -81,8 +81,8 @@ spec:
           {{- if .Values.maintenance }}
           command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
           {{- else }}
-          {{- with .Values.extraArgs }}
-          args: {{ toJson . }}
+          {{- if .Values.extraArgs }}
+          args: {{ include "nacre.extraArgs" . }}
           {{- end }}
           # The port opens when the node has read its data. With many instances that takes some seconds.
           startupProbe:
