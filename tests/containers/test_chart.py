@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import tempfile
 import textwrap
 import unittest
@@ -10,6 +11,7 @@ from pathlib import Path
 from shell import ROOT, Failed, run
 
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
+RELEASE_0_5_0 = "b7c709f"
 
 
 def render(*flags, **options):
@@ -147,3 +149,34 @@ class Chart(unittest.TestCase):
         (folder / "rules").write_text(text.split("\nspec:\n")[1])
         (folder / "tests").write_text(json.dumps({"rule_files": ["rules"], "tests": tests}))
         self.assertIn("SUCCESS", run("promtool", "test", "rules", folder / "tests"))
+
+
+class Upgrade(unittest.TestCase):
+    """Compares the chart with that of 0.5.0."""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, folder)
+        run("git", "-c", "safe.directory=*", "archive", f"--output={folder}/tar", RELEASE_0_5_0, "conf/chart")
+        run("tar", "--extract", f"--file={folder}/tar", f"--directory={folder}")
+        cls.released = folder / "conf/chart"
+        # `helm upgrade --reuse-values` replaces the defaults of the new chart by those of the old one.
+        cls.reusing = shutil.copytree(ROOT / "conf/chart", folder / "reusing")
+        shutil.copy(cls.released / "values.yaml", cls.reusing)
+
+    def test_the_objects_stay_the_same_but_for_the_type_of_the_volume_templates(self):
+        for values in ("replicaCount=1", "replicaCount=3,auth.existingSecret=a,service.type=LoadBalancer"):
+            flags = ["--set", f"image.tag=same,{values}"]
+            expected = parse(run("helm", "template", "nacre", self.released, *flags))
+            for claim in expected["StatefulSet/nacre"]["spec"]["volumeClaimTemplates"]:
+                claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
+            for chart in ("conf/chart", self.reusing):
+                self.assertEqual(parse(run("helm", "template", "nacre", chart, *flags)), expected)
+
+    def test_later_values_work_without_their_defaults(self):
+        for values in [
+            "replicaCount=1",
+        ]:
+            reused = run("helm", "template", "nacre", self.reusing, "--set", values)
+            self.assertEqual(reused, render("--set", values), values)

@@ -46,9 +46,14 @@ config.linkerd.io/opaque-ports: "8848,9848"
 {{- end }}
 {{- end }}
 
-{{/* Takes the name of a volume and its values. */}}
+{{/*
+Takes the name of a volume and its values. The API server adds apiVersion and kind when it is asked for the StatefulSet,
+so Argo CD would see a drift without them. Kubernetes refuses any other change to an installed template, even a label.
+*/}}
 {{- define "nacre.claim" -}}
-- metadata:
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata:
     name: {{ first . }}
   spec:
     accessModes: [ReadWriteOnce]
