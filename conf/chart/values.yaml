@@ -15,6 +15,9 @@ imagePullSecrets: []
 # The name of the Service and the StatefulSet. Empty for the name of the release, plus "-nacre" unless it has that word.
 fullnameOverride: ""
 
+# Labels for all objects and the pods. They reach no selector and no volume claim, so an upgrade can change them.
+commonLabels: {}
+
 # The lines of application.properties, such as `nacre.log.level: debug`. A change restarts the pods.
 # `off` needs no quotes, but a text that only looks like a number or a boolean does, such as "007" or "no".
 properties: {}

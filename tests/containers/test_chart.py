@@ -11,6 +11,7 @@ from pathlib import Path
 from shell import ROOT, Failed, run
 
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
+ALL_KINDS = f"replicaCount=3,{MONITORING}"
 RELEASE_0_5_0 = "b7c709f"
 
 
@@ -74,6 +75,9 @@ class Chart(unittest.TestCase):
             ("metrics.serviceMonitor.enabled=true", "needs metrics.enabled"),
             ("metrics.enabled=true,metrics.prometheusRule.enabled=true", "needs metrics.serviceMonitor"),
             ("properties.nacre.grpc.port=9000", "decides on nacre.grpc.port"),
+            (r"commonLabels.app\.kubernetes\.io/name=a", "use the label app.kubernetes.io/name"),
+            (r"commonLabels.app\.kubernetes\.io/component=a", "use the label app.kubernetes.io/component"),
+            ("commonLabels.team=two words", "does not match"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -123,6 +127,18 @@ class Chart(unittest.TestCase):
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--values=-", input=values)
+
+    def test_common_labels_reach_all_objects_and_the_pods_but_nothing_else(self):
+        expected = parse(render("--set", ALL_KINDS))
+        for item in [*expected.values(), expected["StatefulSet/nacre"]["spec"]["template"]]:
+            item["metadata"]["labels"]["team"] = "off"
+        self.assertEqual(parse(render("--set", f"{ALL_KINDS},commonLabels.team=off")), expected)
+
+    def test_the_labels_for_one_object_win_over_common_ones(self):
+        values = f"{MONITORING},commonLabels.team=all,podLabels.team=pod,metrics.serviceMonitor.labels.team=monitor"
+        objects = parse(render("--set", values))
+        self.assertEqual(objects["StatefulSet/nacre"]["spec"]["template"]["metadata"]["labels"]["team"], "pod")
+        self.assertEqual(objects["ServiceMonitor/nacre"]["metadata"]["labels"]["team"], "monitor")
 
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]
@@ -177,6 +193,7 @@ class Upgrade(unittest.TestCase):
     def test_later_values_work_without_their_defaults(self):
         for values in [
             "replicaCount=1",
+            "commonLabels.team=shop",
         ]:
             reused = run("helm", "template", "nacre", self.reusing, "--set", values)
             self.assertEqual(reused, render("--set", values), values)

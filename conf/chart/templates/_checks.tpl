@@ -16,6 +16,11 @@
 {{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.serviceMonitor.enabled) }}
   {{- fail "metrics.prometheusRule needs metrics.serviceMonitor.enabled=true, because the rules watch its job." }}
 {{- end }}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/component" }}
+  {{- if hasKey ($.Values.commonLabels | default dict) . }}
+    {{- fail (printf "The selectors of the chart use the label %s. Remove it from commonLabels." .) }}
+  {{- end }}
+{{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}

@@ -11,6 +11,11 @@ label, and a selector can't change. So its value is what keeps the releases of o
 app.kubernetes.io/name: {{ include "nacre.name" . }}
 {{- end }}
 
+{{/* The labels for the metadata of an object. Selectors only use nacre.label. */}}
+{{- define "nacre.labels" -}}
+{{- merge (include "nacre.label" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
+{{- end }}
+
 {{/* Keeps Linkerd from forwarding single requests, as `appProtocol: tcp` does for Istio. */}}
 {{- define "nacre.opaquePorts" -}}
 config.linkerd.io/opaque-ports: "8848,9848"

@@ -5,7 +5,7 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}
   labels:
-    {{ include "nacre.label" . }}
+    {{- include "nacre.labels" . | nindent 4 }}
   {{- if .Values.auth.existingSecret }}
   annotations:
     nacre/auth-mode: {{ .Values.auth.mode }}

@@ -1,5 +1,6 @@
 {{- $name := include "nacre.name" . }}
 {{- $label := include "nacre.label" . | fromYaml }}
+{{- $common := .Values.commonLabels | default dict }}
 {{- /* The alerts take the nodes of one job for one cluster. */}}
 {{- $job := printf "%s/%s" .Release.Namespace $name }}
 {{- if .Values.metrics.serviceMonitor.enabled }}
@@ -8,7 +9,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ $name }}
   labels:
-    {{- merge (dict) $label (.Values.metrics.serviceMonitor.labels | default dict) | toYaml | nindent 4 }}
+    {{- merge (dict) $label (.Values.metrics.serviceMonitor.labels | default dict) $common | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels:
@@ -44,7 +45,7 @@ kind: PrometheusRule
 metadata:
   name: {{ $name }}
   labels:
-    {{- merge (dict) $label (.Values.metrics.prometheusRule.labels | default dict) | toYaml | nindent 4 }}
+    {{- merge (dict) $label (.Values.metrics.prometheusRule.labels | default dict) $common | toYaml | nindent 4 }}
 spec:
   {{- toYaml $alerts | nindent 2 }}
 {{- end }}

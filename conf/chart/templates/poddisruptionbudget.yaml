@@ -5,7 +5,7 @@ kind: PodDisruptionBudget
 metadata:
   name: {{ include "nacre.name" . }}
   labels:
-    {{ include "nacre.label" . }}
+    {{- include "nacre.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:

@@ -7,7 +7,7 @@ kind: Service
 metadata:
   name: {{ $name }}
   labels:
-    {{ include "nacre.label" . }}
+    {{- include "nacre.labels" . | nindent 4 }}
   annotations:
     {{- merge (dict) (.Values.service.annotations | default dict) $opaque | toYaml | nindent 4 }}
 spec:
@@ -34,7 +34,7 @@ kind: Service
 metadata:
   name: {{ $name }}-nodes
   labels:
-    {{ include "nacre.label" . }}
+    {{- include "nacre.labels" . | nindent 4 }}
     app.kubernetes.io/component: nodes
   annotations:
     {{ toYaml $opaque }}

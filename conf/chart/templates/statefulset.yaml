@@ -13,7 +13,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels:
-    {{ include "nacre.label" . }}
+    {{- include "nacre.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicaCount }}
@@ -26,7 +26,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "nacre.label" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+        {{- merge (include "nacre.label" . | fromYaml) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         {{- merge (dict) (.Values.podAnnotations | default dict) $annotations | toYaml | nindent 8 }}
     spec:
