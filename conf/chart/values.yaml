@@ -66,6 +66,15 @@ service:
   nodePort: 30848
   annotations: {}
 
+serviceAccount:
+  # Gives the pods a service account of their own, without any permissions.
+  create: false
+  # Empty for the name of the StatefulSet. Without `create`, this names an existing account.
+  name: ""
+  annotations: {}
+  # Mounts the token of the account in the pods. nacre itself doesn't use it.
+  automount: false
+
 # Starts the pods without nacre, so that commands can work on their volumes, as for restoring a backup.
 maintenance: false
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from shell import ROOT, Failed, run
 
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
-ALL_KINDS = f"replicaCount=3,{MONITORING}"
+ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{MONITORING}"
 RELEASE_0_5_0 = "b7c709f"
 
 
@@ -78,6 +78,8 @@ class Chart(unittest.TestCase):
             (r"commonLabels.app\.kubernetes\.io/name=a", "use the label app.kubernetes.io/name"),
             (r"commonLabels.app\.kubernetes\.io/component=a", "use the label app.kubernetes.io/component"),
             ("commonLabels.team=two words", "does not match"),
+            ("serviceAccount.name=a,serviceAccount.annotations.a=b", "needs serviceAccount.create"),
+            ("serviceAccount.name=My Account", "does not match"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -140,6 +142,25 @@ class Chart(unittest.TestCase):
         self.assertEqual(objects["StatefulSet/nacre"]["spec"]["template"]["metadata"]["labels"]["team"], "pod")
         self.assertEqual(objects["ServiceMonitor/nacre"]["metadata"]["labels"]["team"], "monitor")
 
+    def test_the_pods_use_a_new_or_an_existing_service_account(self):
+        for values, name, created in [
+            ("serviceAccount.create=false", None, []),
+            ("serviceAccount.name=ours", "ours", []),
+            ("serviceAccount.create=true", "nacre", ["ServiceAccount/nacre"]),
+            ("serviceAccount.create=true,serviceAccount.name=off", "off", ["ServiceAccount/off"]),
+        ]:
+            objects = parse(render("--set", values))
+            self.assertEqual(pod_of(objects).get("serviceAccountName"), name)
+            self.assertEqual(pod_of(objects).get("serviceAccount"), name)
+            self.assertIs(pod_of(objects)["automountServiceAccountToken"], False)
+            self.assertEqual([key for key in objects if key.startswith("ServiceAccount/")], created)
+
+    def test_a_service_account_gets_its_annotations_and_the_pods_its_token(self):
+        values = "serviceAccount.create=true,serviceAccount.automount=true,serviceAccount.annotations.role=backup"
+        objects = parse(render("--set", values))
+        self.assertEqual(objects["ServiceAccount/nacre"]["metadata"]["annotations"], {"role": "backup"})
+        self.assertIs(pod_of(objects)["automountServiceAccountToken"], True)
+
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]
         self.assertEqual(text.count("- alert:"), (ROOT / "conf/alerts.yml").read_text().count("- alert:"))
@@ -194,6 +215,7 @@ class Upgrade(unittest.TestCase):
         for values in [
             "replicaCount=1",
             "commonLabels.team=shop",
+            "serviceAccount.create=true",
         ]:
             reused = run("helm", "template", "nacre", self.reusing, "--set", values)
             self.assertEqual(reused, render("--set", values), values)

@@ -21,6 +21,9 @@
     {{- fail (printf "The selectors of the chart use the label %s. Remove it from commonLabels." .) }}
   {{- end }}
 {{- end }}
+{{- if and (.Values.serviceAccount).annotations (not (.Values.serviceAccount).create) }}
+  {{- fail "serviceAccount.annotations needs serviceAccount.create=true." }}
+{{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}

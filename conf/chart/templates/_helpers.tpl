@@ -1,3 +1,8 @@
+{{/*
+With `helm upgrade --reuse-values`, a value that the installed release didn't know has no default. So the templates read
+such values as `(.Values.serviceAccount).name`, which allows a missing map, and the schema doesn't require them.
+*/}}
+
 {{/* The name of the Service and the StatefulSet. */}}
 {{- define "nacre.name" -}}
 {{- .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-nacre") (contains "nacre" .Release.Name)) }}
@@ -14,6 +19,12 @@ app.kubernetes.io/name: {{ include "nacre.name" . }}
 {{/* The labels for the metadata of an object. Selectors only use nacre.label. */}}
 {{- define "nacre.labels" -}}
 {{- merge (include "nacre.label" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
+{{- end }}
+
+{{/* The service account of the pods. Empty for the default one of the namespace. */}}
+{{- define "nacre.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- if $account.name }}{{ $account.name }}{{ else if $account.create }}{{ include "nacre.name" . }}{{ end }}
 {{- end }}
 
 {{/* Keeps Linkerd from forwarding single requests, as `appProtocol: tcp` does for Istio. */}}

@@ -31,8 +31,13 @@ spec:
         {{- merge (dict) (.Values.podAnnotations | default dict) $annotations | toYaml | nindent 8 }}
     spec:
       # nacre doesn't use the Kubernetes API, nor the environment variables that describe Services.
-      automountServiceAccountToken: false
+      automountServiceAccountToken: {{ (.Values.serviceAccount).automount | default false }}
       enableServiceLinks: false
+      {{- with include "nacre.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- /* Kubernetes copies the name to this deprecated field and back. Unless Helm removes both, a deleted account stays. */}}
+      serviceAccount: {{ quote . }}
+      {{- end }}
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
