@@ -66,6 +66,17 @@ service:
   nodePort: 30848
   annotations: {}
 
+# Leads to the console and the HTTP API, but not to gRPC. Switch authentication on first.
+ingress:
+  enabled: false
+  # Empty for the default class.
+  className: ""
+  annotations: {}
+  # For example [{host: nacre.example, paths: [{path: /, pathType: Prefix}]}]. Prefix is the default type.
+  hosts: []
+  # For example [{secretName: nacre-tls, hosts: [nacre.example]}].
+  tls: []
+
 serviceAccount:
   # Gives the pods a service account of their own, without any permissions.
   create: false

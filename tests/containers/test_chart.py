@@ -8,10 +8,11 @@ import textwrap
 import unittest
 from pathlib import Path
 
-from shell import ROOT, Failed, run
+from shell import ROOT, Failed, blocks, run
 
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
-ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{MONITORING}"
+INGRESS = "ingress.enabled=true,ingress.hosts[0].host=*.example,ingress.hosts[0].paths[0].path=/nacos"
+ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{INGRESS},{MONITORING}"
 RELEASE_0_5_0 = "b7c709f"
 
 
@@ -38,7 +39,7 @@ def pod_of(objects):
 
 class Chart(unittest.TestCase):
     def test_the_linter_of_helm_passes(self):
-        for values in ("replicaCount=1", f"replicaCount=3,auth.existingSecret=a,backups.existingClaim=b,{MONITORING}"):
+        for values in ("replicaCount=1", f"auth.existingSecret=a,backups.existingClaim=b,{ALL_KINDS}"):
             self.assertIn(" 0 chart(s) failed", run("helm", "lint", "--strict", "conf/chart", "--set", values))
 
     def test_the_manifest_is_made_from_the_chart(self):
@@ -50,9 +51,12 @@ class Chart(unittest.TestCase):
             ("service.type=LoadBalancer", True),
             ("service.type=NodePort,auth.existingSecret=a,auth.mode=people", True),
             ("service.type=LoadBalancer,auth.existingSecret=a", False),
+            (INGRESS, True),
+            (f"{INGRESS},auth.existingSecret=a,auth.mode=people", True),
+            (f"{INGRESS},auth.existingSecret=a", False),
         ]:
             notes = run("helm", "install", "nacre", "conf/chart", "--dry-run=client", "--set", values)
-            self.assertEqual("WARNING: service.type" in notes, warns, values)
+            self.assertEqual(f"WARNING: {values.split(',')[0]} opens" in notes, warns, values)
 
     def test_wrong_values_are_refused_with_a_reason(self):
         for values, reason in [
@@ -80,6 +84,12 @@ class Chart(unittest.TestCase):
             ("commonLabels.team=two words", "does not match"),
             ("serviceAccount.name=a,serviceAccount.annotations.a=b", "needs serviceAccount.create"),
             ("serviceAccount.name=My Account", "does not match"),
+            ("ingress.enabled=true", "at least one entry in ingress.hosts"),
+            ("ingress.hosts[0].host=a", "missing property 'paths'"),
+            (f"{INGRESS},ingress.hosts[0].host=https://a", "does not match"),
+            (f"{INGRESS},ingress.hosts[0].paths[0].path=nacos", "does not match"),
+            (f"{INGRESS},ingress.hosts[0].paths[0].pathType=prefix", "one of 'Prefix'"),
+            (f"{INGRESS},ingress.tls[0].secret=a", "'secret' not allowed"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -161,6 +171,25 @@ class Chart(unittest.TestCase):
         self.assertEqual(objects["ServiceAccount/nacre"]["metadata"]["annotations"], {"role": "backup"})
         self.assertIs(pod_of(objects)["automountServiceAccountToken"], True)
 
+    def test_the_ingress_of_the_guide_leads_to_the_http_port(self):
+        (values,) = blocks("helm.md", "Reach nacre from outside", "yaml")
+        ingress = parse(render("--values=-", "--set=ingress.annotations.a=off", input=values))["Ingress/nacre"]
+        self.assertEqual(ingress["metadata"]["annotations"], {"a": "off"})
+        path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "nacre", "port": {"name": "http"}}}}
+        expected = {
+            "ingressClassName": "traefik",
+            "rules": [{"host": "nacre.example", "http": {"paths": [path]}}],
+            "tls": [{"secretName": "nacre-tls", "hosts": ["nacre.example"]}],
+        }
+        self.assertEqual(ingress["spec"], expected)
+
+    def test_an_ingress_takes_several_paths_whose_default_type_is_prefix(self):
+        second = "ingress.hosts[0].paths[1].path=/,ingress.hosts[0].paths[1].pathType=Exact"
+        (rule,) = parse(render("--set", f"{INGRESS},{second}"))["Ingress/nacre"]["spec"]["rules"]
+        self.assertEqual(rule["host"], "*.example")
+        paths = [(path["path"], path["pathType"]) for path in rule["http"]["paths"]]
+        self.assertEqual(paths, [("/nacos", "Prefix"), ("/", "Exact")])
+
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]
         self.assertEqual(text.count("- alert:"), (ROOT / "conf/alerts.yml").read_text().count("- alert:"))
@@ -216,6 +245,7 @@ class Upgrade(unittest.TestCase):
             "replicaCount=1",
             "commonLabels.team=shop",
             "serviceAccount.create=true",
+            INGRESS,
         ]:
             reused = run("helm", "template", "nacre", self.reusing, "--set", values)
             self.assertEqual(reused, render("--set", values), values)

@@ -24,6 +24,9 @@
 {{- if and (.Values.serviceAccount).annotations (not (.Values.serviceAccount).create) }}
   {{- fail "serviceAccount.annotations needs serviceAccount.create=true." }}
 {{- end }}
+{{- if and (.Values.ingress).enabled (not (.Values.ingress).hosts) }}
+  {{- fail "ingress.enabled needs at least one entry in ingress.hosts." }}
+{{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}
