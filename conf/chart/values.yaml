@@ -64,6 +64,8 @@ service:
   type: ClusterIP
   # With NodePort, this is the outer port for HTTP. That for gRPC is higher by 1000, where clients expect it.
   nodePort: 30848
+  # With LoadBalancer, the networks that may connect, such as 192.0.2.0/24. Empty for all.
+  loadBalancerSourceRanges: []
   annotations: {}
 
 # Leads to the console and the HTTP API, but not to gRPC. Switch authentication on first.

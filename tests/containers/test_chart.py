@@ -90,6 +90,8 @@ class Chart(unittest.TestCase):
             (f"{INGRESS},ingress.hosts[0].paths[0].path=nacos", "does not match"),
             (f"{INGRESS},ingress.hosts[0].paths[0].pathType=prefix", "one of 'Prefix'"),
             (f"{INGRESS},ingress.tls[0].secret=a", "'secret' not allowed"),
+            ("service.type=NodePort,service.loadBalancerSourceRanges={10.0.0.0/8}", "needs service.type=LoadBalancer"),
+            ("service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.1}", "does not match"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -189,6 +191,11 @@ class Chart(unittest.TestCase):
         self.assertEqual(rule["host"], "*.example")
         paths = [(path["path"], path["pathType"]) for path in rule["http"]["paths"]]
         self.assertEqual(paths, [("/nacos", "Prefix"), ("/", "Exact")])
+
+    def test_source_ranges_limit_the_load_balancer(self):
+        values = "service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.0/24,2001:db8::/32}"
+        service = parse(render("--set", values))["Service/nacre"]
+        self.assertEqual(service["spec"]["loadBalancerSourceRanges"], ["192.0.2.0/24", "2001:db8::/32"])
 
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]

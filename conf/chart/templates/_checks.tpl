@@ -27,6 +27,9 @@
 {{- if and (.Values.ingress).enabled (not (.Values.ingress).hosts) }}
   {{- fail "ingress.enabled needs at least one entry in ingress.hosts." }}
 {{- end }}
+{{- if and .Values.service.loadBalancerSourceRanges (ne .Values.service.type "LoadBalancer") }}
+  {{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer." }}
+{{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}
