@@ -37,6 +37,8 @@ persistence:
   size: 2Gi
   # Empty for the default class, or "-" for a volume without a class.
   storageClass: ""
+  # A claim of your own in place of this volume, only for a single node. Set `size` to its size, for the check above.
+  existingClaim: ""
 
 # Each node writes an hourly backup to a second volume.
 backups:

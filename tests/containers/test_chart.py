@@ -92,6 +92,10 @@ class Chart(unittest.TestCase):
             (f"{INGRESS},ingress.tls[0].secret=a", "'secret' not allowed"),
             ("service.type=NodePort,service.loadBalancerSourceRanges={10.0.0.0/8}", "needs service.type=LoadBalancer"),
             ("service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.1}", "does not match"),
+            ("persistence.existingClaim=a,replicaCount=3", "needs replicaCount=1"),
+            ("persistence.existingClaim=a,persistence.storageClass=b", "Remove persistence.storageClass"),
+            ("persistence.existingClaim=a,backups.existingClaim=a", "must be different claims"),
+            ("persistence.existingClaim=a,persistence.enabled=false", "'enabled' not allowed"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -196,6 +200,13 @@ class Chart(unittest.TestCase):
         values = "service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.0/24,2001:db8::/32}"
         service = parse(render("--set", values))["Service/nacre"]
         self.assertEqual(service["spec"]["loadBalancerSourceRanges"], ["192.0.2.0/24", "2001:db8::/32"])
+
+    def test_an_existing_claim_replaces_the_template_for_the_data(self):
+        for values, templates in [("backups.enabled=true", ["backups"]), ("backups.enabled=false", [])]:
+            objects = parse(render("--set", f"persistence.existingClaim=ours,{values}"))
+            self.assertIn({"name": "data", "persistentVolumeClaim": {"claimName": "ours"}}, pod_of(objects)["volumes"])
+            claims = objects["StatefulSet/nacre"]["spec"].get("volumeClaimTemplates", [])
+            self.assertEqual([claim["metadata"]["name"] for claim in claims], templates)
 
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]

@@ -30,6 +30,17 @@
 {{- if and .Values.service.loadBalancerSourceRanges (ne .Values.service.type "LoadBalancer") }}
   {{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer." }}
 {{- end }}
+{{- with .Values.persistence.existingClaim }}
+  {{- if include "nacre.isCluster" $ }}
+    {{- fail "persistence.existingClaim needs replicaCount=1, because each node needs a volume of its own." }}
+  {{- end }}
+  {{- if $.Values.persistence.storageClass }}
+    {{- fail "persistence.existingClaim already has its class. Remove persistence.storageClass." }}
+  {{- end }}
+  {{- if eq . ($.Values.backups.existingClaim | default "") }}
+    {{- fail "persistence.existingClaim and backups.existingClaim must be different claims." }}
+  {{- end }}
+{{- end }}
 
 {{- $given := include "nacre.given" . | fromJson }}
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}
@@ -84,8 +95,8 @@ value that was not repeated in `helm upgrade`. Lookups find nothing in `helm tem
   {{- if not (has (int .spec.replicas) (list 0 (int $.Values.replicaCount))) }}
     {{- fail (printf "replicaCount has been %v. To change it, %s." .spec.replicas $stop) }}
   {{- end }}
-  {{- $installed := include "nacre.describeClaims" .spec.volumeClaimTemplates }}
-  {{- $wanted := include "nacre.describeClaims" (include "nacre.claims" $ | fromYamlArray) }}
+  {{- $installed := include "nacre.describeClaims" .spec.volumeClaimTemplates | default "only existing claims" }}
+  {{- $wanted := include "nacre.describeClaims" (include "nacre.claims" $ | fromYamlArray) | default "only existing claims" }}
   {{- if ne $installed $wanted }}
     {{- fail (printf "The volumes are %s, and these values ask for %s. To change them, %s. Existing claims keep their size and class; see src/guide/helm.md." $installed $wanted $stop) }}
   {{- end }}

@@ -56,7 +56,9 @@ config.linkerd.io/opaque-ports: "8848,9848"
 
 {{/* The templates of the claims that each pod gets. */}}
 {{- define "nacre.claims" -}}
-{{- include "nacre.claim" (list "data" .Values.persistence) }}
+{{- if not .Values.persistence.existingClaim }}
+{{ include "nacre.claim" (list "data" .Values.persistence) }}
+{{- end }}
 {{- if and .Values.backups.enabled (not .Values.backups.existingClaim) }}
 {{ include "nacre.claim" (list "backups" .Values.backups) }}
 {{- end }}

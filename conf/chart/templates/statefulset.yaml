@@ -143,6 +143,11 @@ spec:
         - name: configuration
           configMap:
             name: {{ $name }}
+        {{- with .Values.persistence.existingClaim }}
+        - name: data
+          persistentVolumeClaim:
+            claimName: {{ quote . }}
+        {{- end }}
         {{- with .Values.backups.existingClaim }}
         - name: backups
           persistentVolumeClaim:
@@ -151,5 +156,7 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+  {{- with include "nacre.claims" . | trim }}
   volumeClaimTemplates:
-    {{- include "nacre.claims" . | nindent 4 }}
+    {{- nindent 4 . }}
+  {{- end }}
