@@ -8,6 +8,8 @@ image:
   repository: registry.example/nacre
   # Empty for the version of the chart.
   tag: ""
+  # Pins the image: "sha256:" and 64 hexadecimal digits. A tag then still appears in the name, but selects nothing.
+  digest: ""
   # Empty for the default of Kubernetes.
   pullPolicy: ""
 imagePullSecrets: []

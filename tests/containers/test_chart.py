@@ -96,6 +96,8 @@ class Chart(unittest.TestCase):
             ("persistence.existingClaim=a,persistence.storageClass=b", "Remove persistence.storageClass"),
             ("persistence.existingClaim=a,backups.existingClaim=a", "must be different claims"),
             ("persistence.existingClaim=a,persistence.enabled=false", "'enabled' not allowed"),
+            ("image.digest=sha256:abc", "does not match"),
+            ("image.digest=" + "a" * 64, "does not match"),
         ]:
             with self.subTest(values), self.assertRaisesRegex(Failed, reason):
                 render("--set", values)
@@ -207,6 +209,12 @@ class Chart(unittest.TestCase):
             self.assertIn({"name": "data", "persistentVolumeClaim": {"claimName": "ours"}}, pod_of(objects)["volumes"])
             claims = objects["StatefulSet/nacre"]["spec"].get("volumeClaimTemplates", [])
             self.assertEqual([claim["metadata"]["name"] for claim in claims], templates)
+
+    def test_a_digest_pins_the_image(self):
+        digest = "sha256:" + "0123456789abcdef" * 4
+        for tag, image in [("", f"a/b@{digest}"), ("1.2.3", f"a/b:1.2.3@{digest}")]:
+            objects = parse(render("--set", f"image.repository=a/b,image.tag={tag},image.digest={digest}"))
+            self.assertEqual(pod_of(objects)["containers"][0]["image"], image)
 
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]

@@ -21,6 +21,14 @@ app.kubernetes.io/name: {{ include "nacre.name" . }}
 {{- merge (include "nacre.label" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
 {{- end }}
 
+{{/* The image of the pods. A digest gets no default tag, because it may be that of another version. */}}
+{{- define "nacre.image" -}}
+{{- $image := .Values.image }}
+{{- $image.repository }}
+{{- if or $image.tag (not $image.digest) }}:{{ include "nacre.text" ($image.tag | default .Chart.AppVersion) }}{{ end }}
+{{- with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
 {{/* The service account of the pods. Empty for the default one of the namespace. */}}
 {{- define "nacre.serviceAccount" -}}
 {{- $account := .Values.serviceAccount | default dict }}

@@ -57,7 +57,7 @@ spec:
       {{- end }}
       containers:
         - name: nacre
-          image: {{ .Values.image.repository }}:{{ include "nacre.text" (.Values.image.tag | default .Chart.AppVersion) }}
+          image: {{ include "nacre.image" . }}
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
