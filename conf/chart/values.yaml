@@ -92,6 +92,10 @@ serviceAccount:
   # Mounts the token of the account in the pods. nacre itself doesn't use it.
   automount: false
 
+openshift:
+  # Leaves the three IDs 8848 out of podSecurityContext, so that OpenShift can assign its own.
+  enabled: false
+
 # Starts the pods without nacre, so that commands can work on their volumes, as for restoring a backup.
 maintenance: false
 

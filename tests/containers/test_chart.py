@@ -216,6 +216,14 @@ class Chart(unittest.TestCase):
             objects = parse(render("--set", f"image.repository=a/b,image.tag={tag},image.digest={digest}"))
             self.assertEqual(pod_of(objects)["containers"][0]["image"], image)
 
+    def test_openshift_assigns_the_ids_that_the_user_has_not_chosen(self):
+        expected = pod_of(parse(render()))["securityContext"]
+        for field in ("runAsUser", "runAsGroup", "fsGroup"):
+            del expected[field]
+        self.assertEqual(pod_of(parse(render("--set=openshift.enabled=true")))["securityContext"], expected)
+        chosen = render("--set=openshift.enabled=true", "--values=-", input="podSecurityContext: {fsGroup: 1000650000}")
+        self.assertEqual(pod_of(parse(chosen))["securityContext"], expected | {"fsGroup": 1000650000})
+
     def test_the_alerts_only_watch_their_own_release(self):
         text = render("--namespace=shop", "--set", MONITORING).split("kind: PrometheusRule")[1].split("\n---")[0]
         self.assertEqual(text.count("- alert:"), (ROOT / "conf/alerts.yml").read_text().count("- alert:"))
@@ -272,6 +280,7 @@ class Upgrade(unittest.TestCase):
             "commonLabels.team=shop",
             "serviceAccount.create=true",
             INGRESS,
+            "openshift.enabled=true",
         ]:
             reused = run("helm", "template", "nacre", self.reusing, "--set", values)
             self.assertEqual(reused, render("--set", values), values)

@@ -35,6 +35,17 @@ app.kubernetes.io/name: {{ include "nacre.name" . }}
 {{- if $account.name }}{{ $account.name }}{{ else if $account.create }}{{ include "nacre.name" . }}{{ end }}
 {{- end }}
 
+{{/* OpenShift assigns the IDs of a pod, and refuses the 8848 of values.yaml. Any other ID is the user's choice, and stays. */}}
+{{- define "nacre.podSecurityContext" -}}
+{{- $context := .Values.podSecurityContext | default dict }}
+{{- range $field := list "runAsUser" "runAsGroup" "fsGroup" }}
+  {{- if and ($.Values.openshift).enabled (eq (get $context $field | int) 8848) }}
+    {{- $context = omit $context $field }}
+  {{- end }}
+{{- end }}
+{{- toYaml $context }}
+{{- end }}
+
 {{/* Keeps Linkerd from forwarding single requests, as `appProtocol: tcp` does for Istio. */}}
 {{- define "nacre.opaquePorts" -}}
 config.linkerd.io/opaque-ports: "8848,9848"
