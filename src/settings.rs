@@ -189,8 +189,8 @@ impl Config {
         backup::check(&mut sources, &home)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
-        if standalone && sources.variable("MODE") == Some("cluster") {
-            sources.warnings.push("MODE=cluster, but the node runs alone; NACOS_SERVERS names the members".to_owned());
+        if standalone && let Some(sign) = cluster::expected_by(&sources) {
+            sources.warnings.push(format!("{sign}, but the node runs alone; NACOS_SERVERS names the members"));
         }
         if let Some(mode) = server.function_mode {
             sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));

@@ -162,3 +162,16 @@ pub(super) fn members(sources: &mut Sources, home: &Path) -> Result<(Vec<Member>
     }
     Ok((in_file, NamedBy::File))
 }
+
+/// Says which variables of Nacos' image ask for a cluster without naming its members. The Helm chart of Nacos sets no
+/// `MODE` for one, but the name of a Service, in which a plugin of that image looks for them.
+pub(super) fn expected_by(sources: &Sources) -> Option<&'static str> {
+    let is_set = |name| sources.variable(name).is_some();
+    match sources.variable("MODE") {
+        Some("cluster") => Some("MODE=cluster"),
+        None if is_set("SERVICE_NAME") && (is_set("DOMAIN_NAME") || is_set("POD_NAMESPACE")) => {
+            Some("SERVICE_NAME is set as for a cluster of Nacos")
+        }
+        _ => None,
+    }
+}
