@@ -57,6 +57,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// rate, so that they don't run out during a measurement.
 const MAX_RATE: f64 = 400_000.0;
 
+/// The columns that judge one measurement by another. A quick run is too noisy for them.
+const COMPARISONS: [&str; 9] =
+    ["of off", "of bare", "bare over it", "lowest", "highest", "95 % interval", "added ms", "ratio", "goal"];
+const QUICK: &str = "This quick run only shows that everything works. To compare figures, run without --quick.";
+
 /// Runs `nacre bench`, which measures how fast nacre is on this machine.
 ///
 /// # Errors
@@ -77,7 +82,7 @@ pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdic
     }
     let bench = Bench::new(with_defaults(flags), lightness)?;
     let figures = bench.measure()?;
-    let report = figures.report();
+    let report = figures.report(flags.quick);
     drop(bench);
     report.publish(&figures, flags.json.as_deref(), flags.html.as_deref())
 }
@@ -341,7 +346,7 @@ impl Bench {
 }
 
 impl Figures {
-    fn report(&self) -> Report {
+    fn report(&self, is_quick: bool) -> Report {
         let Self { connections, rounds, seconds, .. } = self;
         let load = format!("{connections} connections on the same machine, --rounds {rounds}, --seconds {seconds}");
         let disk = format!(
@@ -363,9 +368,14 @@ impl Figures {
         let has_instances = self.configurations.is_none() || self.verification != Verification::default();
         let mut remarks = if has_instances { self.verification.sentences() } else { Vec::new() };
         remarks.extend(self.configurations.iter().flat_map(configurations::Comparisons::remarks));
-        remarks.extend(self.persistence.iter().flat_map(persistence::Persistence::remarks));
+        let conclusions = self.persistence.as_ref().filter(|_| !is_quick);
+        remarks.extend(conclusions.into_iter().flat_map(persistence::Persistence::remarks));
+        if is_quick {
+            sections.iter_mut().for_each(|section| section.table.remove_columns(&COMPARISONS));
+            remarks.push(QUICK.to_owned());
+        }
         Report {
-            overview: self.persistence.as_ref().map(persistence::Persistence::overview).unwrap_or_default(),
+            overview: conclusions.map(persistence::Persistence::overview).unwrap_or_default(),
             title: format!("nacre {} on {}", self.version, self.began),
             facts,
             sections,

@@ -28,7 +28,9 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
 
     let json: Value = serde_json::from_slice(&fs::read(home.path().join("b.json")).unwrap()).unwrap();
     assert!(number(&json["cores"]) >= 1.0 && number(&json["fdatasync"]["p50_ms"]) > 0.0);
-    assert_eq!(text.lines().nth(2), Some("What does persistence cost on this machine?"), "{text}");
+    for conclusion in ["What does persistence cost", "added ms", "of off", "of bare", "ratio", "On this disk"] {
+        assert!(!text.contains(&format!(" {conclusion}")) && !text.contains(&format!("\n{conclusion}")), "{text}");
+    }
     let costs = json["persistence"]["rows"].as_array().unwrap();
     // Four modes, over two protocols, with one client and with four.
     assert_eq!(costs.len(), 4 * 2 * 2);
@@ -51,7 +53,7 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
         assert!((number(&row["share_of_off"]["median"]) - rate(row) / rate(&bursts[3])).abs() < 1e-9, "{bursts:#?}");
     }
     assert!(kills[0]["missing"] == 0 && number(&kills[0]["gap_ms"]) > 0.0, "{kills:?}");
-    assert!(text.lines().nth_back(1).unwrap().starts_with("On this disk, at 100 changes per second"), "{text}");
+    assert!(text.lines().nth_back(1).unwrap().starts_with("This quick run only shows"), "{text}");
     let rows = json["rates"]["rows"].as_array().unwrap();
     // Beats, lists and repeated registrations are measured in one mode, the other three tasks in all four.
     assert_eq!(rows.len(), 1 + 4 + 4 * 3);
@@ -99,6 +101,9 @@ fn the_part_persistence_ends_with_its_time_and_is_bad_if_a_storing_node_forgets(
     let output = nacre(home.path(), &flags.split(' ').collect::<Vec<_>>(), &[]);
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && text.ends_with("BAD\n"), "{text}");
+    assert_eq!(text.lines().nth(2), Some("What does persistence cost on this machine?"), "{text}");
+    assert!(text.lines().nth_back(1).unwrap().starts_with("On this disk, at "), "{text}");
+    assert!(!text.split_whitespace().any(|cell| cell.starts_with("-0.")), "a negative latency: {text}");
     let json = &serde_json::from_slice::<Value>(&output.stdout).unwrap()["persistence"];
     assert_eq!(text.contains("the time ran out"), json["is_sharp"] == false, "{text}");
     assert!(number(&json["restarts"][0]["missing"]) > 0.0, "{text}");

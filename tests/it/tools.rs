@@ -229,7 +229,7 @@ fn grpc_drill(durability: &str) -> Done {
 
 #[test]
 fn a_drill_with_grpc_only_counts_clients_that_the_server_has_lost() {
-    let report = grpc_drill("synced").is(0, &[]).json();
+    let report = grpc_drill("synced").is(0, &["has passed the drill: no instance was missing"]).json();
     let figures = &report["rounds"][0]["figures"];
     assert_eq!(report["good"], true, "{report:#}");
     for name in ["max_missing", "first_missing", "reregistrations", "failed_registrations", "max_missing_in_push"] {

@@ -71,6 +71,11 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
     Ok(Persistence { full_load, on_schedule, bursts, restarts })
 }
 
+/// Returns an added latency for a table. Storing makes no change faster, so a negative one is noise, and becomes a dash.
+fn unless_noise(added_ms: f64) -> f64 {
+    if added_ms < 0.0 { f64::NAN } else { added_ms }
+}
+
 fn nodes(bench: &Bench, name: &str, modes: &[Mode]) -> Result<Vec<(Mode, Server)>> {
     (0..).zip(modes).map(|(at, mode)| Ok((*mode, bench.start_with_grpc(&format!("{name}-{at}"), *mode)?))).collect()
 }
@@ -156,7 +161,8 @@ impl Persistence {
     pub(super) fn overview(&self) -> (Chart, String) {
         let costs = self.on_schedule.iter().map(|row| {
             let lag = if row.keeps_up { "" } else { " (can't keep up)" };
-            let values = vec![row.added_p50_ms, row.added_p99_ms, row.cpu_percent, row.written_bytes_per_s / 1e6];
+            let [median, slowest] = [row.added_p50_ms, row.added_p99_ms].map(unless_noise);
+            let values = vec![median, slowest, row.cpu_percent, row.written_bytes_per_s / 1e6];
             (format!("{}, {}{lag}", grouped(row.target_per_s), row.mode), row.mode, values)
         });
         let head = ["changes per s", "added ms, median", "added ms, 99 %", "% of a core", "MB written per s"];

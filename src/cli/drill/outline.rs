@@ -39,3 +39,12 @@ impl Outline {
         vec![("server", self.info.server_name()), (name, clients), ("restart", restart)]
     }
 }
+
+/// Returns the last sentence of a report. `success` says what the server has achieved if it `is_good`.
+pub(super) fn verdict(is_good: bool, success: &str) -> String {
+    if is_good {
+        format!("The server has passed the drill: {success}.")
+    } else {
+        "The server has failed the drill, for the reasons above.".to_owned()
+    }
+}

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::events::{Event, Survey, surveys};
 use super::figures::{Figures, Moments};
-use super::outline::Outline;
+use super::outline::{Outline, verdict};
 use super::round::Round;
 use super::timeline::Timeline;
 use crate::cli::drill::flags::DrillFlags;
@@ -101,6 +101,15 @@ impl DrillFigures {
             self.services,
             self.outline.poll_ms
         );
+        let has_loss = |round: &Round| {
+            let Figures { max_missing, max_missing_in_push, reregistrations, .. } = round.figures;
+            max_missing > 0 || max_missing_in_push > Some(0) || reregistrations > 0
+        };
+        let success = if self.rounds.iter().any(has_loss) {
+            "it has lost instances, but no more than the limits allow"
+        } else {
+            "no instance was missing, and no client had to register again"
+        };
         Report {
             title: format!("Restart drill: {}", self.outline.label),
             overview: overview(&[&self.timelines, earlier].concat()),
@@ -117,7 +126,7 @@ impl DrillFigures {
                 notes: if self.grpc { GRPC_NOTES } else { NOTES },
             }],
             is_good: self.good,
-            remarks: self.reasons.clone(),
+            remarks: [&self.reasons[..], &[verdict(self.good, success)]].concat(),
         }
     }
 }

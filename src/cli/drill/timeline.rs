@@ -107,9 +107,9 @@ impl Timeline {
             }
         };
         match self.gap_ms {
-            Some(ms @ ..1_000) => format!("{missing}, all lists again after {ms} ms"),
-            Some(ms) => format!("{missing}, complete lists after {:.1} s", ms as f64 / 1e3),
-            None => format!("{missing}, the lists never became complete again"),
+            Some(ms @ ..1_000) => format!("{missing}, and the lists were back after {ms} ms"),
+            Some(ms) => format!("{missing}, and the lists were back after {:.1} s", ms as f64 / 1e3),
+            None => format!("{missing}, and the lists never became complete again"),
         }
     }
 }

@@ -88,7 +88,7 @@ fn drill(home: &TempDir, prepare: &str, serve: &str, flags: &str) -> Done {
 fn a_node_that_stores_its_texts_passes_the_drill() {
     for protocol in ["", "--grpc"] {
         let home = tempfile::tempdir().unwrap();
-        let report = drill(&home, "", "", &format!("--rounds 2 {protocol}")).is(0, &[]).json();
+        let report = drill(&home, "", "", &format!("--rounds 2 {protocol}")).is(0, &["has passed the drill"]).json();
         assert_eq!(report["rounds"].as_array().map(Vec::len), Some(2), "{report:#}");
         for round in report["rounds"].as_array().unwrap() {
             for name in ["not_found", "older", "wrong_events", "stale_reads", "listeners_away", "listeners_behind"] {

@@ -157,7 +157,8 @@ impl FullLoad {
             let [ratio, low, high] = [row.ratio.estimate, row.ratio.low, row.ratio.high].map(|value| figure(value, 2));
             let interval = if row.mode != "off" && low != high { format!("{low} to {high}") } else { "-".into() };
             let (name, rate) = (format!("{}, {}", row.load(), row.mode), grouped(row.changes_per_s.median));
-            let times = [row.p50_ms, row.added_ms.median, row.p99_ms, row.server_cpu_us_per_change];
+            let times =
+                [row.p50_ms, super::unless_noise(row.added_ms.median), row.p99_ms, row.server_cpu_us_per_change];
             table.row([[name, rate, ratio, interval], times.map(|time| figure(time, 2))].concat());
         }
         Section { heading: "Changes at full load".into(), charts: Vec::new(), table, notes: NOTES }

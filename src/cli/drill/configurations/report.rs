@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::observations::{Answers, Survey};
 use crate::cli::drill::flags::DrillFlags;
-use crate::cli::drill::outline::Outline;
+use crate::cli::drill::outline::{self, Outline};
 use crate::cli::exit::Verdict;
 use crate::cli::loadgen::RunInfo;
 use crate::cli::loadgen::configurations::TextVerification;
@@ -223,6 +223,7 @@ impl DrillFigures {
             remarks.extend(round.answers.examples.iter().map(|example| format!("In round {number}, {example}.")));
         }
         remarks.extend(self.removal_fault.as_ref().map(|fault| format!("At the end, {fault}.")));
+        remarks.push(outline::verdict(self.good, "no configuration was lost, missing or outdated"));
         let clients = format!(
             "{} listen to {} configurations over {}; all texts are read every {} ms",
             grouped(self.clients.into()),

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::round::{LostChange, ProbeFigures, Round, ServiceFigures};
 use crate::cli::drill::flags::{DrillFlags, WatchFlags};
-use crate::cli::drill::outline::Outline;
+use crate::cli::drill::outline::{self, Outline};
 use crate::cli::exit::Verdict;
 use crate::cli::loadgen::report::chart::{Chart, Lane, lane_chart, lane_text};
 use crate::cli::loadgen::report::{Report, Section, Table, grouped};
@@ -84,6 +84,7 @@ impl WatchFigures {
                 ));
             }
         }
+        remarks.push(outline::verdict(self.good, "your applications stayed within all limits"));
         let title = format!("Restart drill with your applications: {}", self.outline.label);
         Report { title, overview: self.overview(), facts, sections, is_good: self.good, remarks }
     }

@@ -31,6 +31,15 @@ impl Table {
         }
     }
 
+    /// Removes the columns with these names.
+    pub(crate) fn remove_columns(&mut self, names: &[&str]) {
+        let stays: Vec<bool> = self.head.iter().map(|name| !names.contains(&name.as_str())).collect();
+        for cells in [&mut self.head].into_iter().chain(&mut self.rows) {
+            let mut stays = stays.iter();
+            cells.retain(|_| stays.next() != Some(&false));
+        }
+    }
+
     /// Returns the table as text with aligned columns, for a terminal.
     pub fn text(&self) -> String {
         let lines = || [&self.head].into_iter().chain(&self.rows);
