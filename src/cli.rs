@@ -5,6 +5,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`exit`] | the exit codes, and the last words of a command |
+//! | [`usage`] | the short help, and the error for a wrong command line |
 //! | [`endpoint`] | the URL of a server, the certificates to trust, and the ways in which a request fails |
 //! | [`client`] | the HTTP client and the login of `configs`, `journal`, `migrate` and `drill --watch` |
 //! | [`reader`] | reads whole lists through that client, from nacre or from a Nacos of any version |
@@ -30,6 +31,7 @@ mod reader;
 pub(crate) mod serve;
 mod span;
 pub(crate) mod store;
+mod usage;
 pub(crate) mod user;
 
 use std::io;
@@ -42,7 +44,6 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use self::bench::flags::{BenchFlags, LightnessFlags};
 use self::configs::flags::ConfigsFlags;
 use self::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
-use self::exit::{FAILED, MISCONFIGURED, fail};
 use self::journal::flags::JournalFlags;
 use self::load::flags::{ConfigLoadFlags, LoadFlags};
 use self::migrate::flags::MigrateFlags;
@@ -51,12 +52,13 @@ use self::store::StoreFlags;
 use self::user::{UserCommand, UserFlags};
 use crate::error::Error;
 use crate::model::release;
+use crate::os::signals;
 use crate::settings::flags::{Flags, StartFlags};
 
-/// A service registry and configuration service for Nacos clients that does not forget its instances
+/// A server for Nacos clients that does not forget its instances
 #[derive(Debug, Parser)]
 #[command(name = "nacre", version, long_version = release::description())]
-#[command(after_help = serve::HELP, args_conflicts_with_subcommands = true)]
+#[command(after_long_help = serve::HELP, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -68,36 +70,36 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a node. This is what nacre does without a command
-    #[command(after_help = serve::HELP)]
+    /// Run a node, as nacre also does without a command
+    #[command(after_long_help = serve::HELP)]
     Serve {
         #[command(flatten)]
         flags: Box<Flags>,
         #[command(flatten)]
         start: StartFlags,
     },
-    /// Check, compare and apply configurations from files, and undo that
-    #[command(after_help = configs::flags::HELP)]
+    /// Check, compare and apply configurations from files
+    #[command(after_long_help = configs::flags::HELP)]
     Configs(Box<ConfigsFlags>),
-    /// Copy all data of a running Nacos 1.4, 2.x or 3.x into a new data folder
-    #[command(after_help = migrate::flags::HELP)]
+    /// Copy all data of a running Nacos 1.4, 2.x or 3.x
+    #[command(after_long_help = migrate::flags::HELP)]
     Migrate(Box<MigrateFlags>),
-    /// Print what has happened on a node, or the list of a service at a past time
-    #[command(after_help = journal::flags::HELP)]
+    /// Print what has happened, or a service's list at a past time
+    #[command(after_long_help = journal::flags::HELP)]
     Journal(Box<JournalFlags>),
     /// Try the notifications of a node
     #[command(subcommand)]
     Notify(NotifyCommand),
-    /// Send requests to a server and check that it keeps what it acknowledges. Works with nacre and Nacos
-    #[command(after_help = load::flags::HELP)]
+    /// Put load on nacre or Nacos, and check that it loses nothing
+    #[command(after_long_help = load::flags::HELP)]
     Load {
         #[command(flatten)]
         flags: Box<LoadFlags>,
         #[command(flatten)]
         configurations: ConfigLoadFlags,
     },
-    /// Kill and restart a server and measure what its clients notice. Works with nacre and Nacos
-    #[command(after_help = drill::flags::HELP)]
+    /// Kill and restart nacre or Nacos, and measure what clients notice
+    #[command(after_long_help = drill::flags::HELP)]
     Drill {
         #[command(flatten)]
         flags: Box<DrillFlags>,
@@ -107,16 +109,18 @@ enum Command {
         watch: WatchFlags,
     },
     /// Measure how fast each durability mode is on this machine
-    #[command(after_help = bench::flags::HELP)]
+    #[command(after_long_help = bench::flags::HELP)]
     Bench {
         #[command(flatten)]
         flags: Box<BenchFlags>,
         #[command(flatten)]
         lightness: LightnessFlags,
     },
-    /// Write conf/application.properties with all properties and their explanations. Never replaces a file
+    /// Write conf/application.properties
+    ///
+    /// The file lists and explains all properties. An existing file is never replaced.
     Init {
-        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        /// Home directory [env: NACOS_HOME] [default: .]
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
     },
@@ -124,8 +128,13 @@ enum Command {
     Store {
         #[command(flatten)]
         flags: StoreFlags,
-        /// Folder for temporary copies of a store [default: the system's folder for temporary files]. On a full disk,
-        /// compact needs this flag, with a folder on another disk
+        /// Data directory of the node [default: HOME/data]
+        // A global flag needs an id of its own, or it would also fill `--data-dir` of the node.
+        #[arg(id = "store_dir", long = "data-dir", value_name = "DIR", global = true)]
+        data_dir: Option<PathBuf>,
+        /// Directory for temporary copies of a store
+        ///
+        /// The default is the system's directory for temporary files. On a full disk, compact needs one on another disk.
         #[arg(long, value_name = "DIR", global = true)]
         scratch: Option<PathBuf>,
     },
@@ -144,9 +153,10 @@ enum Command {
 
 /// Runs the command in the arguments of this process, and returns its exit code.
 pub fn run() -> ExitCode {
+    signals::end_as_first_process();
     let cli = match parse() {
         Ok(cli) => cli,
-        Err(error) => return usage(&error),
+        Err(error) => return usage::explain(&error, program()),
     };
     match cli.command.unwrap_or_else(|| Command::Serve { flags: Box::new(cli.flags), start: cli.start }) {
         Command::Serve { flags, start } => serve::command(*flags, &start),
@@ -162,19 +172,24 @@ pub fn run() -> ExitCode {
         Command::Drill { flags, configurations, .. } => exit::code(drill::run_with(&flags, &configurations)),
         Command::Bench { flags, lightness } => exit::code(bench::run_with(&flags, &lightness)),
         Command::Init { home } => init::command(home),
-        Command::Store { flags, scratch } => store::command(&flags.command, scratch.as_deref()),
+        Command::Store { flags, data_dir, scratch } => store::command(&flags.command, data_dir, scratch.as_deref()),
         Command::User(UserFlags { command: UserCommand::Try(flags) }) => user::trial::run(&flags),
         Command::User(UserFlags { command: UserCommand::Passwd { user, stdin, home } }) => {
             user::passwd(&user, stdin, home)
         }
-        Command::Completions { shell } => completions::command(shell, Cli::command()),
-        Command::Man => man::command(Cli::command()),
+        Command::Completions { shell } => completions::command(shell, program()),
+        Command::Man => man::command(program()),
     }
+}
+
+/// Returns the definition of all commands and flags.
+fn program() -> clap::Command {
+    usage::shorten(Cli::command())
 }
 
 /// Parses the command line.
 fn parse() -> Result<Cli, clap::Error> {
-    let given = Cli::command().try_get_matches()?;
+    let given = program().try_get_matches()?;
     if let Some(load) = given.subcommand_matches("load") {
         LoadFlags::check_given(load).map_err(|error| clap::Error::raw(ErrorKind::ArgumentConflict, error))?;
     }
@@ -183,21 +198,4 @@ fn parse() -> Result<Cli, clap::Error> {
         watch.narrow(drill);
     }
     Ok(cli)
-}
-
-/// Handles a command line that doesn't lead to a command. Prints the help and the version in the format of the library
-/// `clap`, and any error as a single line.
-fn usage(error: &clap::Error) -> ExitCode {
-    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        return if error.print().is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
-    }
-    let text = error.to_string();
-    let lines: Vec<&str> = text
-        .lines()
-        .map(str::trim)
-        .take_while(|line| !line.starts_with("Usage:") && !line.starts_with("For more information"))
-        .filter(|line| !line.is_empty())
-        .collect();
-    let line = lines.join("; ");
-    fail(MISCONFIGURED, &format!("{} (see nacre --help)", line.strip_prefix("error: ").unwrap_or(&line)))
 }

@@ -95,7 +95,7 @@ impl Node {
 
     fn launch(options: Options) -> Result<Self> {
         let (config, start) = options.load()?;
-        log_doubts(&config);
+        introduce(&config);
         let mut running = Running(Parts::new()?, config.data_dir.clone());
         let parts = &mut running.0;
         let serving = parts.open(config, &start, Box::new(|_| ())).and_then(|opened| parts.serve(opened));
@@ -171,8 +171,9 @@ async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 
     result.await.unwrap_or_else(|_| Err(Error::Setup("the node has panicked".into())))
 }
 
-/// Logs the settings that are doubtful or have no effect.
-pub(crate) fn log_doubts(config: &Config) {
+/// Logs the first lines of a start: the version, and the settings that are doubtful or have no effect.
+pub(crate) fn introduce(config: &Config) {
+    tracing::info!(target: "nacre::node::serve", "this is nacre {}", crate::model::release::description());
     config.warnings.iter().for_each(|text| tracing::warn!(target: "nacre", "{text}"));
     if !config.unused.is_empty() {
         tracing::info!(target: "nacre", "these properties have no effect in nacre: {}", config.unused.join(", "));

@@ -9,6 +9,10 @@ mod abilities;
 mod bench;
 #[path = "cli/settings.rs"]
 mod settings;
+#[path = "cli/start.rs"]
+mod start;
+#[path = "cli/usage.rs"]
+mod usage;
 
 use std::fs;
 use std::io::Write as _;
@@ -54,39 +58,6 @@ fn home_with(properties: &str) -> TempDir {
     fs::create_dir(home.path().join("conf")).unwrap();
     fs::write(home.path().join("conf/application.properties"), properties).unwrap();
     home
-}
-
-#[test]
-fn help_explains_flags_examples_and_exit_codes() {
-    let home = home_with("");
-    for arguments in [&["--help"][..], &["serve", "--help"], &["help", "serve"]] {
-        let text = quiet_success(nacre(home.path(), arguments, &[]));
-        for word in ["--home", "--durability", "--member", "--check-config", "Examples:", "Exit codes:", "NACOS_HOME"] {
-            assert!(text.contains(word), "{arguments:?}: {word}");
-        }
-    }
-}
-
-#[test]
-fn completions_and_the_manual_page_know_the_flags() {
-    let home = home_with("");
-    for (arguments, word) in [
-        (&["completions", "bash"][..], "--durability"),
-        (&["completions", "zsh"], "--durability"),
-        (&["completions", "fish"], "durability"),
-        (&["man"], "\\-\\-durability"),
-    ] {
-        let text = quiet_success(nacre(home.path(), arguments, &[]));
-        assert!(text.contains(word) && text.contains("nacre"), "{arguments:?}");
-    }
-    assert!(refusal(&nacre(home.path(), &["completions", "cmd"], &[]), 2).contains("'cmd'"));
-}
-
-#[test]
-fn the_short_flag_for_the_version_prints_only_that_of_the_package() {
-    let home = home_with("");
-    let output = nacre(home.path(), &["-V"], &[]);
-    assert_eq!((output.status.code(), stdout(&output)), (Some(0), concat!("nacre ", env!("CARGO_PKG_VERSION"), "\n")));
 }
 
 #[test]
@@ -137,19 +108,6 @@ fn an_unreadable_configuration_file_is_an_error() {
     }
     let output = nacre(home.path(), &["--check-config"], &[]);
     assert!(refusal(&output, 2).contains("application.properties can't be read: "));
-}
-
-#[test]
-fn wrong_usage_prints_one_line_and_exits_with_2() {
-    let home = home_with("");
-    let run = |arguments: &[&str]| nacre(home.path(), arguments, &[]);
-    let typed = run(&["--prot", "1"]);
-    let line = refusal(&typed, 2);
-    assert!(line.contains("'--prot'") && line.contains("'--port'") && line.ends_with("(see nacre --help)"), "{line}");
-    assert!(refusal(&run(&["sreve"]), 2).contains("'sreve'"));
-    assert!(refusal(&run(&["--port"]), 2).contains("--port <N>"));
-    assert!(refusal(&run(&["--port", "1", "--port", "2"]), 2).contains("--port <N>"));
-    assert!(refusal(&run(&["--bad\nflag"]), 2).contains("see nacre --help"));
 }
 
 #[test]
@@ -224,11 +182,12 @@ fn errors_of_store_tools_are_one_line() {
     let run = |arguments: &[&str]| nacre(home.path(), &[&["store"], arguments].concat(), &[]);
     fs::create_dir(home.path().join("data")).unwrap();
     for (arguments, code, said) in [
-        (&["verify"][..], 2, "name the data folder, or"),
-        (&["verify", "--home", ".", "data"], 2, "name no data folder"),
-        (&["import", "--home", ".", "data", "x"], 2, "name no data folder"),
+        (&["verify"][..], 1, "there is no store in "),
+        (&["verify", "--home", ".", "data"], 2, "name no other data directory"),
+        (&["import", "--home", ".", "data", "x"], 2, "name no other data directory"),
         (&["import", "data"], 2, "name what to import"),
-        (&["import"], 2, "name the data folder"),
+        (&["import"], 2, "name what to import"),
+        (&["export", "dta"], 1, "dta is not a folder"),
         (&["vrify", "data"], 2, "'verify'"),
         (&["verify", "data"], 1, "there is no store in data"),
         (&["verify", "nowhere"], 1, "nowhere is not a folder"),
@@ -250,6 +209,31 @@ fn errors_of_store_tools_are_one_line() {
         stdout(&run(&["verify", "data"])).contains("sound, 2 rows"),
         "reading must work while a node uses the data"
     );
+}
+
+#[test]
+fn store_tools_find_the_data_directory_as_a_start_does() {
+    let (home, elsewhere) = (home_with("nacre.data-dir=kept\n"), home_with(""));
+    let store = |directory: &TempDir, line: &str, environment: &[(&str, &str)]| {
+        nacre(directory.path(), &["store"].into_iter().chain(line.split(' ')).collect::<Vec<_>>(), environment)
+    };
+    assert!(refusal(&store(&home, "verify", &[]), 2).contains("kept doesn't exist; name the data directory with"));
+    let nacos = nacos_data(home.path());
+    quiet_success(store(&home, &format!("import kept {}", nacos.display()), &[]));
+    let [path, kept] = [home.path(), &home.path().join("kept")].map(|path| path.to_str().unwrap().to_owned());
+    for output in [
+        store(&home, "verify", &[]),
+        store(&elsewhere, "verify", &[("NACOS_HOME", &path)]),
+        store(&elsewhere, &format!("verify --data-dir {kept}"), &[]),
+    ] {
+        assert!(quiet_success(output).contains("sound, 2 rows"));
+    }
+    for line in ["export", "export -", "export kept"] {
+        assert!(stdout(&store(&home, line, &[])).contains("10.0.0.1"), "{line}");
+    }
+    assert!(store(&elsewhere, "export backup.jsonl", &[("NACOS_HOME", &path)]).status.success());
+    quiet_success(store(&elsewhere, "import backup.jsonl", &[]));
+    assert!(quiet_success(store(&elsewhere, "verify data", &[])).contains("sound, 2 rows"));
 }
 
 #[test]

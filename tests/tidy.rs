@@ -168,6 +168,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("hdrhistogram", &["cli::loadgen"]),
     ("httparse", &["cli::loadgen::client"]),
     ("rustix", &["os"]),
+    ("signal_hook", &["os"]),
     ("rlimit", &["os::process"]),
     ("winapi_util", &["os"]),
     ("fs4", &["os"]),

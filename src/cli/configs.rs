@@ -19,11 +19,15 @@ use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags};
 use crate::cli::exit::Verdict;
 use crate::error::{Error, Refusal, Result};
 use crate::model::DEFAULT_NAMESPACE;
+use crate::model::plural::counted;
 use crate::wire::archive::layout;
 use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
 use crate::wire::source::{Choice, Source};
 use screen::Screen;
 use server::Server;
+
+/// How many configurations of a namespace `list` names. The answer has their content too, so it could be large.
+const NAMES_SHOWN: usize = 20;
 
 /// Runs a subcommand. The verdict is bad if `check` or `diff` finds something, if somebody declines or overtakes an
 /// apply, or if listeners stay behind.
@@ -81,11 +85,14 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
             }
             pull::run(&source, &folder, (&choice, *prune), flags.yes, &mut screen)
         }
-        ConfigsCommand::Log => {
+        ConfigsCommand::Log | ConfigsCommand::List => {
             let server = connect(flags, &mut screen)?;
             let namespace = flags.namespace.as_deref().map(|text| server.id_in_change_sets(text)).transpose()?;
             let sets: Vec<Listed> = server.change_sets(namespace.as_deref())?;
             screen.change_sets(&sets);
+            if matches!(flags.command, ConfigsCommand::List) {
+                name_configurations(&server, namespace, &screen);
+            }
             Ok(Verdict::Good)
         }
     }
@@ -94,6 +101,26 @@ pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
 /// Logs in to the server, and gives the screen its names of namespaces.
 fn connect(flags: &ConfigsFlags, screen: &mut Screen) -> Result<Server> {
     Server::of(flags).inspect(|server| screen.namespaces = server.namespaces.clone())
+}
+
+/// Names the first configurations of one namespace, or of all. Scripts read the change sets that `list` prints, so these
+/// lines go to standard error, and a namespace that can't be read is no failure.
+fn name_configurations(server: &Server, namespace: Option<String>, screen: &Screen) {
+    for id in namespace.map_or_else(|| server.namespaces.ids(), |id| vec![id]) {
+        let shown = server.namespaces.shown(&id);
+        match server.first_names(&id, NAMES_SHOWN) {
+            Ok((_, 0)) => {}
+            Ok((names, total)) => {
+                screen.remark(&format!("the namespace {shown} has {}:", counted(total, "configuration")));
+                names.iter().for_each(|name| screen.item(name));
+                if total > names.len() {
+                    screen.item(&format!("and {} more", total - names.len()));
+                }
+            }
+            Err(error) => screen.remark(&format!("the namespace {shown} can't be read: {}", error.message())),
+        }
+    }
+    screen.remark("the console shows all configurations, and `nacre configs pull DIR` writes them to files");
 }
 
 fn verdict_of(is_good: bool) -> Verdict {

@@ -4,6 +4,7 @@
 //! keep their meaning. Scripts may also read the output, so it only has names on a terminal, or if the user has given one.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
 
 use serde_json::Value;
@@ -56,6 +57,11 @@ impl Namespaces {
         }
         self.shows_names.set(true);
         self.labels.id_of(text).map(str::to_owned).map_err(Error::Input)
+    }
+
+    /// Returns the ids of all namespaces, in order.
+    pub(super) fn ids(&self) -> Vec<String> {
+        self.labels.ids().collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
     }
 
     /// Whether several namespaces have this name.

@@ -14,7 +14,7 @@ use crate::webhook;
 pub enum NotifyCommand {
     /// Send a test message to the receiver in nacre.notify.url, and say what it has answered
     Test {
-        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        /// Home directory [env: NACOS_HOME] [default: .]
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
     },

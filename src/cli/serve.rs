@@ -27,13 +27,13 @@ use crate::telemetry::{self, Logging};
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
 Examples:
-  nacre                                    listen on the ports 8848 and 9848, keep the data in ./data
-  nacre --home /srv/nacre --port 8849      use another folder and port
-  nacre --durability written               write faster; survive a killed process, but no power loss
-  nacre --preload config.sql               start with the configurations of an SQL dump
-  nacre --owned --home /tmp/test           take free ports, print them, end with the parent process
-  nacre --check-config                     show all properties and where their values come from
-  SERVER_PORT=8849 nacre                   set a property by an environment variable
+  nacre                                  use port 8848 and the directory ./data
+  nacre --home /srv/nacre --port 8849    use another directory and port
+  nacre --durability written             write faster, but risk a power loss
+  nacre --preload config.sql             load the configurations of an SQL dump
+  nacre --owned --home /tmp/test         take free ports, end with the parent
+  nacre --check-config                   show all properties and their origins
+  SERVER_PORT=8849 nacre                 set a property in the environment
 
 Flags win over environment variables, and variables over the file HOME/conf/application.properties. \
 `nacre init` writes this file, which lists every property with its default. Properties have the same names as in Nacos.
@@ -72,7 +72,7 @@ pub(super) fn command(flags: Flags, start: &StartFlags) -> ExitCode {
     if flags.check_config {
         return if show(&config).is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) };
     }
-    node::log_doubts(&config);
+    node::introduce(&config);
     let mut served = run(config, flags.clone(), start, true);
     // Where the process can't be replaced, the next node runs in this one, and goes on with its log.
     while served == Ok(Ending::Join) && !CAN_START_AGAIN {

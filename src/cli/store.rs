@@ -17,16 +17,18 @@ const EXAMPLES: &str = "\
 inspect, verify and export change nothing. They also work while a node is running on the data, so export can make \
 backups. The other commands write, and refuse to work while a node is running.
 
+Unless you name it, the data directory is the one that a node would use.
+
 Examples:
-  nacre store inspect data                     show what is in the store
-  nacre store verify --home /srv/nacre         check everything that a start checks
-  nacre store export data - | gzip > all.gz    make a backup; it includes password hashes
-  zcat all.gz | nacre store verify -           check the backup
-  zcat all.gz | nacre store import new-data -  read the backup into an empty folder
-  nacre store import new-data /srv/nacos/data/naming    take over the data of Nacos 1.x
-  nacre store compact data                     remove what is no longer needed from the files
-  nacre store compact data --scratch /var/tmp  the same on a full disk, with the help of another one
-  nacre store go-on-alone --home /srv/nacre    continue without the rest of the cluster
+  nacre store inspect                        show what is in ./data
+  nacre store verify --home /srv/nacre       check all that a start checks
+  nacre store export backup.jsonl            make a backup, with password hashes
+  nacre store export - | gzip > all.gz       make a compressed one
+  nacre store verify all.gz                  check a backup
+  nacre store import new-data all.gz         restore it into an empty directory
+  nacre store import data nacos/data/naming  take over the data of Nacos 1.x
+  nacre store compact --scratch /var/tmp     compact the files on a full disk
+  nacre store go-on-alone --home /srv/nacre  continue without the other members
 
 Exit codes:
   0  done; for verify: the store or the backup has no damage
@@ -35,7 +37,7 @@ Exit codes:
 
 /// Inspect, check, back up and move the data of a node
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_long_help = EXAMPLES)]
 pub struct StoreFlags {
     /// The subcommand, such as `inspect`.
     #[command(subcommand)]
@@ -45,7 +47,9 @@ pub struct StoreFlags {
 /// A subcommand of `nacre store`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
 pub enum StoreCommand {
-    /// Show what is in a store: counts, sizes, the last write, and when the node was last alive
+    /// Show what is in a store
+    ///
+    /// This includes counts, sizes, the last write, and when the node was last alive.
     Inspect {
         /// The store to show.
         #[command(flatten)]
@@ -54,8 +58,10 @@ pub enum StoreCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Check a store in the same way as a starting node does. In place of the data folder, name a file from
-    /// `nacre store export`, or - for standard input, to check a backup. Exit code 1 means damage. Changes nothing
+    /// Check a store or a backup for damage
+    ///
+    /// A store is checked in the same way as by a starting node. To check a backup, name its file in place of the data
+    /// directory, or - for standard input. Exit code 1 means damage. Nothing is changed.
     Verify {
         /// The store to check.
         #[command(flatten)]
@@ -64,8 +70,9 @@ pub enum StoreCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Write all data of a store to a file, as lines of JSON. Only the current user can read the file, because it
-    /// contains password hashes
+    /// Make a backup, as lines of JSON
+    ///
+    /// Only the current user can read the file, because it contains password hashes.
     Export {
         /// The store to export.
         #[command(flatten)]
@@ -76,29 +83,34 @@ pub enum StoreCommand {
         #[arg(long)]
         despite_damage: bool,
     },
-    /// Read an export, or the data/naming folder of a Nacos node, into an empty data folder. Reads everything or
-    /// nothing
+    /// Restore a backup into an empty data directory
+    ///
+    /// The source can also be the directory data/naming of Nacos 1.x. The command reads everything or nothing.
     Import {
         /// The store to import into.
         #[command(flatten)]
         data: DataFlags,
         /// File from `nacre store export`, or - for standard input, or the folder data/naming of a Nacos server
         file: Option<PathBuf>,
-        /// Import into a store that already has data. An imported entry replaces the stored entry with the same name.
-        /// A replaced text stays in the history. The ephemeral instances of an old backup are skipped
+        /// Import into a store that already has data
+        ///
+        /// An imported entry replaces the stored entry with the same name. Replaced content stays in the history. The
+        /// ephemeral instances of an old backup are skipped.
         #[arg(long)]
         merge: bool,
     },
-    /// Rewrite the files of the store without outdated data, so that they need less disk space. If the disk is full,
-    /// add --scratch
+    /// Free the disk space of outdated data
+    ///
+    /// This rewrites the files of the store. If the disk is full, add --scratch.
     Compact {
         /// The store to rewrite.
         #[command(flatten)]
         data: DataFlags,
     },
-    /// Let a member continue alone after a majority of the cluster was lost for good. Then persistent data can be
-    /// changed again. Run this once, on one stopped member only. The other members join it when they come back, if
-    /// it lists them
+    /// Let a member continue after its cluster has lost the majority
+    ///
+    /// Then persistent data can be changed again. Run this once, on one stopped member, and only if the majority is
+    /// lost for good. The other members join it when they come back, if it lists them.
     GoOnAlone {
         /// The store of the member.
         #[command(flatten)]
@@ -109,9 +121,11 @@ pub enum StoreCommand {
 /// Says where a node stores its data. The user names either the data folder itself or the home folder of the node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub struct DataFlags {
-    /// Data folder of the node
+    /// Data directory of the node [default: HOME/data]
     pub dir: Option<PathBuf>,
-    /// Home folder of the node. Its configuration says where the data folder is
+    /// Home directory [env: NACOS_HOME] [default: .]
+    ///
+    /// The settings in it say where the data directory is.
     #[arg(long, value_name = "HOME")]
     pub home: Option<PathBuf>,
 }
@@ -120,38 +134,59 @@ impl StoreCommand {
     /// Returns where the data of the node are, and the file to export to or to import from. The file is `None` for
     /// standard output or standard input. The error says which argument is missing or superfluous.
     pub fn paths(&self) -> Result<(DataFlags, Option<PathBuf>), String> {
-        let (DataFlags { dir, home }, file) = match self.clone() {
+        self.paths_with(None)
+    }
+
+    /// Does the same as [`paths`](Self::paths) for a command line that may have `--data-dir`.
+    fn paths_with(&self, data_dir: Option<PathBuf>) -> Result<(DataFlags, Option<PathBuf>), String> {
+        let (DataFlags { dir: first, home }, second) = match self.clone() {
             Self::Inspect { data, .. }
             | Self::Verify { data, .. }
             | Self::Compact { data }
             | Self::GoOnAlone { data } => (data, None),
-            Self::Export { data, file, .. } | Self::Import { data, file, .. } => (data, Some(file)),
+            Self::Export { data, file, .. } | Self::Import { data, file, .. } => (data, file),
         };
-        let (dir, file) = match (&home, dir, file) {
-            (None, None, _) => return Err("name the data folder, or the home folder with --home".to_owned()),
-            (None, dir, file) => (dir, file.flatten()),
-            // With `--home`, the command line doesn't name the data folder. So the first path on it is not a data
-            // folder but the file to read or write.
-            (Some(_), file, Some(None)) => (None, file),
-            (Some(_), None, _) => (None, None),
-            (Some(_), Some(_), _) => return Err("with --home, name no data folder".to_owned()),
+        let has_flag = home.is_some() || data_dir.is_some();
+        let takes_file = matches!(self, Self::Export { .. } | Self::Import { .. });
+        let (dir, file) = match (first, second) {
+            (None, _) => (data_dir, None),
+            (Some(file), None) if takes_file && (has_flag || self.is_file(&file)) => (data_dir, Some(file)),
+            _ if has_flag => return Err("with --home or --data-dir, name no other data directory".to_owned()),
+            both => both,
         };
         if file.is_none() && matches!(self, Self::Import { .. }) {
             return Err("name what to import: a file, - for standard input, or a folder of Nacos".to_owned());
         }
         Ok((DataFlags { dir, home }, file.filter(|path| path.as_os_str() != "-")))
     }
+
+    /// Whether the only path of an export or import means its file. A mistyped data directory must stay an error, so a
+    /// file to write needs an extension.
+    fn is_file(&self, path: &Path) -> bool {
+        let is_named_so = path.as_os_str() == "-" || path.extension().is_some();
+        !path.is_dir() && (is_named_so || (path.exists() && matches!(self, Self::Import { .. })))
+    }
+}
+
+/// Returns the data directory and the file of a command.
+fn find(command: &StoreCommand, data_dir: Option<PathBuf>) -> Result<(PathBuf, Option<PathBuf>), String> {
+    let (data, file) = command.paths_with(data_dir).map_err(|text| format!("{text} (see nacre store --help)"))?;
+    if let Some(dir) = data.dir {
+        return Ok((dir, file));
+    }
+    let must_exist = data.home.is_none() && !matches!(command, StoreCommand::Import { .. });
+    let dir = Config::of_home(data.home).map_err(|error| error.message().to_owned())?.data_dir;
+    if must_exist && !dir.exists() {
+        return Err(format!("{} doesn't exist; name the data directory with --home or --data-dir", dir.display()));
+    }
+    Ok((dir, file))
 }
 
 /// Runs a subcommand of `nacre store`, such as `nacre store export`.
-pub(super) fn command(command: &StoreCommand, scratch: Option<&Path>) -> ExitCode {
-    let (data, file) = match command.paths() {
+pub(super) fn command(command: &StoreCommand, data_dir: Option<PathBuf>, scratch: Option<&Path>) -> ExitCode {
+    let (dir, file) = match find(command, data_dir) {
         Ok(paths) => paths,
-        Err(text) => return fail(MISCONFIGURED, &format!("{text} (see nacre store --help)")),
-    };
-    let dir = match data.dir.map_or_else(|| Config::of_home(data.home).map(|config| config.data_dir), Ok) {
-        Ok(dir) => dir,
-        Err(error) => return fail(MISCONFIGURED, error.message()),
+        Err(text) => return fail(MISCONFIGURED, &text),
     };
     if let Some(scratch) = scratch
         && let Err(error) = use_scratch(scratch)

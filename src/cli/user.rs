@@ -36,7 +36,7 @@ pub struct UserFlags {
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
 pub enum UserCommand {
     /// Set a new password for a user, without a login
-    #[command(after_help = EXAMPLES)]
+    #[command(after_long_help = EXAMPLES)]
     Passwd {
         /// Name of the user
         #[arg(default_value = "nacos")]
@@ -44,7 +44,7 @@ pub enum UserCommand {
         /// Read the new password from standard input, up to the end of the first line [default: print a random one]
         #[arg(long)]
         stdin: bool,
-        /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+        /// Home directory [env: NACOS_HOME] [default: .]
         #[arg(long, value_name = "DIR")]
         home: Option<PathBuf>,
     },

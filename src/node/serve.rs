@@ -19,7 +19,6 @@ use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, roo
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
-use crate::model::release;
 use crate::net::conn::Conn;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
@@ -198,9 +197,27 @@ fn scheme(config: &Config) -> &'static str {
     if config.tls.certificate.is_some() { "https" } else { "http" }
 }
 
+/// Logs what a user needs first, and then the lines for which scripts of Nacos wait.
 fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
-    tracing::info!("this is nacre {}", release::description());
+    // A node that listens on all addresses names the one by which others know it.
+    let host =
+        if config.bind.is_some_and(|ip| !ip.is_unspecified()) { address.clone() } else { app.members.own().address() };
+    tracing::info!("the console is at {}://{host}{}/ (TLS: {})", scheme(config), app.context, config.tls_in_words());
+    if app.auth.has_logins() || address.starts_with("127.") || address.starts_with("[::1]") {
+        tracing::info!("authentication is {}", config.logins_in_words());
+    } else {
+        tracing::warn!(
+            "authentication is off, so everybody who can reach this address can change the registry, and read, change and \
+             delete configurations"
+        );
+    }
+    accounts::warn_if_unused(app);
+    if app.state().store_settings.durability == settings::Durability::Off {
+        tracing::warn!("the durability is off, so configurations are not kept when this node stops");
+    } else {
+        room::warn_if_small(app, &config.data_dir);
+    }
     tracing::info!(
         address,
         context = app.context,
@@ -209,28 +226,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
         "Nacos started successfully in {} mode. use embedded storage",
         if app.cluster.is_some() { "cluster" } else { "stand alone" }
     );
-    // A node that listens on all addresses names the one by which others know it.
-    let host =
-        if config.bind.is_some_and(|ip| !ip.is_unspecified()) { address.clone() } else { app.members.own().address() };
-    let scheme = scheme(config);
-    let (logins, tls) = (config.logins_in_words(), config.tls_in_words());
-    tracing::info!("the console is at {scheme}://{host}{}/ (logins: {logins}; TLS: {tls})", app.context);
     lookup::log_members(&app.members);
-    accounts::warn_if_unused(app);
-    if app.state().store_settings.durability == settings::Durability::Off {
-        tracing::warn!("the durability is off, so configurations are not kept when this node stops");
-    } else {
-        room::warn_if_small(app, &config.data_dir);
-    }
-    if app.auth.has_logins() {
-        return;
-    }
-    if !address.starts_with("127.") && !address.starts_with("[::1]") {
-        tracing::warn!(
-            "authentication is off, so everybody who can reach this address can change the registry, and read, change and \
-             delete configurations"
-        );
-    }
 }
 
 /// Returns a function that reads the numbers for the performance log. The times of pushes (messages about changed

@@ -3,11 +3,28 @@
 //! Both types must be made within a Tokio runtime. From then on, their signals no longer end the process.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
 #[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows;
+
+/// Whether nobody has begun to listen for [`Stops`] yet.
+static IS_UNHANDLED: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
+
+/// Lets SIGTERM and SIGINT end the first process of a container as they end any other, until somebody listens for
+/// [`Stops`]. Linux drops the signals for which that process has no handler.
+pub(crate) fn end_as_first_process() {
+    #[cfg(unix)]
+    if std::process::id() == 1 {
+        for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGINT] {
+            // The exit code is the one that shells report for the signal. Without a handler, the command still works.
+            let _ = signal_hook::flag::register_conditional_shutdown(signal, 128 + signal, IS_UNHANDLED.clone());
+        }
+    }
+}
 
 /// The requests to stop: SIGTERM and SIGINT, or Ctrl-C, Ctrl-Break and the closing of the console on Windows. After the
 /// last of these, Windows ends the process within five seconds.
@@ -24,6 +41,7 @@ impl Stops {
             unix => (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?),
             windows => (windows::ctrl_c()?, windows::ctrl_break()?, windows::ctrl_close()?),
         };
+        IS_UNHANDLED.store(false, Ordering::SeqCst);
         Ok(Self { signals })
     }
 

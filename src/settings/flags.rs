@@ -12,10 +12,14 @@ pub use start::{PreloadFlags, StartFlags};
 /// value causes the same error message, wherever it was set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub struct Flags {
-    /// Home folder, which contains conf/, data/ and logs/ [env: NACOS_HOME] [default: the working directory]
+    /// Home directory [env: NACOS_HOME] [default: .]
+    ///
+    /// It contains conf/, data/ and logs/.
     #[arg(long, value_name = "DIR")]
     pub home: Option<PathBuf>,
-    /// Port for HTTP, or 0 for any free port. The port for gRPC is higher by 1000 [default: 8848]
+    /// Port for HTTP [default: 8848]
+    ///
+    /// The port for gRPC is higher by 1000. With 0, the node takes any free port.
     #[arg(long, value_name = "N")]
     pub port: Option<String>,
     /// IP address to listen on [default: all addresses]
@@ -23,33 +27,39 @@ pub struct Flags {
     pub bind: Option<String>,
     /// IP address or name by which other nodes know this one [default: the address of --bind, or of a network
     /// interface]
-    #[arg(long, value_name = "ADDR")]
+    #[arg(long, value_name = "ADDR", help_heading = "Cluster")]
     pub ip: Option<String>,
-    /// Folder of the store [default: data/ in the home folder]
+    /// Data directory [default: HOME/data]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<String>,
-    /// How safe an acknowledged write is. synced: it survives a power loss; written: it survives a killed process;
-    /// interval: a crash loses the writes of the last 100 ms; off: nothing is stored, as in Nacos [default: synced]
+    /// synced (default), written, interval or off
+    ///
+    /// With synced, an acknowledged write survives a power loss, and with written, a killed process. With interval, a
+    /// crash loses the writes of the last 100 ms. With off, nothing is stored, as in Nacos.
     #[arg(long, value_name = "MODE")]
     pub durability: Option<String>,
     /// A member of the cluster; repeat the flag for each member, including this node [default: the members in
     /// conf/cluster.conf]
-    #[arg(long = "member", value_name = "HOST:PORT")]
+    #[arg(long = "member", value_name = "HOST:PORT", help_heading = "Cluster")]
     pub members: Vec<String>,
-    /// Require clients to log in. The first start creates the user `nacos` and prints its password
+    /// Switch authentication on
+    ///
+    /// The first start creates the user `nacos` and prints its password.
     #[arg(long)]
     pub auth: bool,
     /// Serve metrics on this address and port too, without a login [default: none]
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", help_heading = "Logs and metrics")]
     pub metrics_bind: Option<String>,
-    /// Print every property with its value and its origin, then exit (0 if the configuration is good, else 2)
+    /// Check the settings, print them, and exit
+    ///
+    /// Each property is printed with its value and its origin. The exit code is 2 if one is wrong.
     #[arg(long)]
     pub check_config: bool,
     /// Log lines from this level on: off, error, warn, info, debug or trace [default: RUST_LOG, or info]
-    #[arg(long, value_name = "LEVEL")]
+    #[arg(long, value_name = "LEVEL", help_heading = "Logs and metrics")]
     pub log_level: Option<String>,
     /// Format of log lines: text or json [default: text]
-    #[arg(long, value_name = "FORMAT")]
+    #[arg(long, value_name = "FORMAT", help_heading = "Logs and metrics")]
     pub log_format: Option<String>,
 }
 

@@ -227,6 +227,17 @@ fn the_variables_of_the_image_work() {
     assert_warns(&mounted, &["NACOS_APPLICATION_PORT) is ignored"]);
     assert!(load("nacos.member.list=a,b", &[("MODE", "standalone")]).unwrap().standalone);
     assert_warns(&load("", &[("MODE", "cluster")]).unwrap(), &["runs alone"]);
+    let chart = [("SERVICE_NAME", "nacos-hs"), ("DOMAIN_NAME", "cluster.local"), ("POD_NAMESPACE", "default")];
+    assert_warns(
+        &load("", &chart).unwrap(),
+        &["SERVICE_NAME is set as for a cluster of Nacos, but the node runs alone"],
+    );
+    assert_warns(&load("", &chart[..1]).unwrap(), &[]);
+    for meant in [("MODE", "standalone"), ("NACOS_SERVERS", "a:1 b:2")] {
+        assert!(
+            load("", &[&chart[..], &[meant]].concat()).unwrap().warnings.iter().all(|text| !text.contains("alone"))
+        );
+    }
     assert_warns(&load(ON, &[("NACOS_AUTH_ENABLE", "false")]).unwrap(), &["line 1) is ignored"]);
     assert_warns(&load("", &[("NACOS_AUTH_ENABLED", "true")]).unwrap(), &["nearest known name is NACOS_AUTH_ENABLE"]);
     let options = load("", &[("JAVA_OPT", "-Xmx1g -Dfile.encoding=UTF-8 -Dnacos.core.auth.enabled=true")]).unwrap();
@@ -319,12 +330,12 @@ fn the_check_and_the_start_say_what_is_in_effect() {
     let mut log = String::new();
     for line in BufReader::new(node.stderr.take().unwrap()).lines().map_while(Result::ok) {
         log.push_str(&line);
-        if line.contains("authentication is off") || line.contains("the console is at") {
+        if line.contains("authentication is off") {
             break;
         }
     }
     node.kill().and_then(|()| node.wait()).unwrap();
-    assert!(log.contains("is at http://127.0.0.1:") && log.contains("/nacos/ (logins: off; TLS: off)"), "{log}");
+    assert!(log.contains("is at http://127.0.0.1:") && log.contains("/nacos/ (TLS: off)"), "{log}");
     let warnings: Vec<&str> = checked.lines().filter_map(|line| line.strip_prefix("# warning: ")).collect();
     assert!(warnings.len() == 2 && warnings.iter().all(|warning| log.contains(warning)), "{warnings:?} {log}");
 }

@@ -196,7 +196,9 @@ fn imports_clones_and_rollbacks_are_change_sets_that_skip_unchanged_texts() {
     assert_eq!(history(&server, "prod/G/a").len(), 1);
     let number = history(&server, "/G/a")[0]["id"].as_str().unwrap().to_owned();
     server.change("POST", &format!("/v1/cs/history/rollback?{}", parameters("/G/a", &[("nid", &number)])));
-    configs(&server, &["log"]).is(0, &["public  +0 ~1 -0  rollback of G/a", "prod  +1 ~0 -0  clone"]);
+    let log = configs(&server, &["log"]).is(0, &["public  +0 ~1 -0  rollback of G/a", "prod  +1 ~0 -0  clone"]);
+    let list = configs(&server, &["list"]).is(0, &["the namespace public has ", "\n  G/a\n", "configs pull"]);
+    assert_eq!(list.out, log.out, "scripts read the change sets");
     ["1", "2"].iter().for_each(|number| drop(configs(&server, &["undo", number, "--yes"]).is(0, &[])));
     assert_eq!(["/G/a", "prod/G/a"].map(|key| text(&server, key)), [Some("2".into()), None]);
 }

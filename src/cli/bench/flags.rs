@@ -87,20 +87,24 @@ pub enum Part {
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
 pub struct BenchFlags {
     /// How long to send requests in each measurement; the part persistence uses fractions of it
-    #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = span, help_heading = "Sizes")]
     pub seconds: Duration,
     /// How many times to measure each type of request; the report shows the median results. At full load, the part
     /// persistence goes on until its ratios are within ±0.05, or for 90 times --seconds and at most three minutes
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(help_heading = "Sizes")]
     pub rounds: u32,
     /// Number of connections
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=4_096))]
+    #[arg(help_heading = "Sizes")]
     pub connections: u32,
     /// Number of services
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(help_heading = "Sizes")]
     pub services: u32,
     /// Number of instances in each service
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(help_heading = "Sizes")]
     pub instances: u32,
     /// Durability modes to measure
     #[arg(long, value_name = "MODE,...", value_enum, value_delimiter = ',', default_values = ["synced", "written", "interval", "off"])]
@@ -109,27 +113,30 @@ pub struct BenchFlags {
     #[arg(long, value_name = "PART,...", value_enum, value_delimiter = ',', default_values = ["persistence", "rates", "scale", "service"])]
     pub only: Vec<Part>,
     /// Measure restarts of a server with this many instances [default: 10k,100k,1m]
-    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = scale)]
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = scale, help_heading = "Sizes")]
     pub scale: Vec<u32>,
     /// How many times to restart the server for each number of instances in --scale
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(help_heading = "Sizes")]
     pub restarts: u32,
     /// How long the server runs after its last restart or change before its memory use is measured
-    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span, help_heading = "Sizes")]
     pub rest: Duration,
-    /// Folder on the disk to measure; the data is removed at the end [default: the working directory]
+    /// Directory on the disk to measure [default: .]
+    ///
+    /// The data are removed at the end.
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// Measure this nacre binary instead of the one that runs the benchmark
     #[arg(long, value_name = "FILE")]
     pub program: Option<PathBuf>,
     /// Random seed; two runs with the same seed send the same requests
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Sizes")]
     pub seed: u64,
-    /// Measure for a few seconds only, to see whether everything works
+    /// Only check that everything works
     #[arg(long)]
     pub quick: bool,
-    /// Write all figures as JSON to this file; `-` is standard output
+    /// Write all figures as JSON; - is standard output
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
     /// Write an HTML page with charts to this file

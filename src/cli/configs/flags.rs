@@ -30,16 +30,23 @@ Exit codes:
 pub struct ConfigsFlags {
     #[command(subcommand)]
     pub(crate) command: ConfigsCommand,
-    /// URL of the server; add the context path if it is neither /nacos nor /
+    /// URL of the server
+    ///
+    /// Add the context path if it is neither /nacos nor /.
     #[arg(long, global = true, value_name = "URL", env = "NACRE_SERVER", default_value = "http://127.0.0.1:8848")]
     pub(crate) server: String,
     /// User to log in as
-    #[arg(long, global = true, value_name = "NAME", env = "NACRE_USERNAME")]
+    #[arg(long, global = true, value_name = "NAME", env = "NACRE_USERNAME", help_heading = "Authentication")]
     pub(crate) username: Option<String>,
-    /// Password of the user. When it is given in the environment, other users of this machine can't see it
+    /// Password of the user
+    ///
+    /// In the environment, other users of this machine can't see it.
     #[arg(long, global = true, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
+    #[arg(help_heading = "Authentication")]
     pub(crate) password: Option<String>,
-    /// Name or id of the namespace on the server [default: that of the folder or those of the source, or else public]
+    /// Name or id of the namespace on the server
+    ///
+    /// The default is that of the directory, or those of the source, or else public.
     #[arg(long, short = 'n', global = true, value_name = "NAME", value_parser = filled)]
     pub(crate) namespace: Option<String>,
     /// Ask no question
@@ -49,16 +56,16 @@ pub struct ConfigsFlags {
     #[arg(long, global = true)]
     pub(crate) json: bool,
     /// Print no part of a text or of its details, so that secrets stay out of logs
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = "Output")]
     pub(crate) no_texts: bool,
     /// When to use colours
-    #[arg(long, global = true, value_name = "WHEN", default_value_t = ColorChoice::Auto)]
+    #[arg(long, global = true, value_name = "WHEN", default_value_t = ColorChoice::Auto, help_heading = "Output")]
     pub(crate) color: ColorChoice,
 }
 
 #[derive(Debug, Clone, clap::Subcommand)]
 pub(crate) enum ConfigsCommand {
-    /// Check the names and the syntax of a source. This needs no server
+    /// Check the names and the syntax of a source, without a server
     #[command(
         after_help = "A file is exempt from the rules of its language if its item in .metadata.yml has `check: false`."
     )]
@@ -78,8 +85,10 @@ pub(crate) enum ConfigsCommand {
     Apply {
         #[command(flatten)]
         source: SourceFlags,
-        /// Also remove the configurations that the source lacks. Those stay that .gitignore or `ignore` in .metadata.yml
-        /// names, and those of applications unless --only names their group
+        /// Also remove the configurations that the source lacks
+        ///
+        /// Those stay that .gitignore or `ignore` in .metadata.yml names, and those of applications unless --only names
+        /// their group.
         #[arg(long)]
         prune: bool,
         /// With --prune, don't spare the configurations whose files git ignores
@@ -91,12 +100,15 @@ pub(crate) enum ConfigsCommand {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Write the configurations of a namespace to a folder, with their types, descriptions and tags
+    /// Write the configurations of a namespace to a directory
+    ///
+    /// Their types, descriptions and tags are written too.
     Pull {
         /// The folder to write
         folder: PathBuf,
-        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
-        /// May be repeated
+        /// Only the configurations that match
+        ///
+        /// A pattern is DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text. The flag may be repeated.
         #[arg(long, value_name = "PATTERN")]
         only: Vec<String>,
         /// Also remove the files of configurations that the server lacks
@@ -107,8 +119,9 @@ pub(crate) enum ConfigsCommand {
     Undo {
         /// Number of the change set
         number: u64,
-        /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
-        /// May be repeated
+        /// Only the configurations that match
+        ///
+        /// A pattern is DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text. The flag may be repeated.
         #[arg(long, value_name = "PATTERN")]
         only: Vec<String>,
         /// Also undo configurations that were changed again later
@@ -118,8 +131,10 @@ pub(crate) enum ConfigsCommand {
         change: ChangeFlags,
     },
     /// List the change sets, the newest first
-    #[command(alias = "list")]
     Log,
+    /// Do what `log` does, and name the configurations on standard error
+    #[command(hide = true)]
+    List,
 }
 
 /// Where the wanted texts come from.
@@ -127,25 +142,27 @@ pub(crate) enum ConfigsCommand {
 pub(crate) struct SourceFlags {
     /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:NAME, or the URL of another server
     pub(crate) source: PathBuf,
-    /// Only the configurations that match: DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text.
-    /// May be repeated
+    /// Only the configurations that match
+    ///
+    /// A pattern is DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text. The flag may be repeated.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
     /// Group of the files that lie in no group's folder
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Reading the source")]
     pub(crate) group: Option<String>,
     /// Take only this namespace of a dump, a backup or another server [default for a server: --namespace]
-    #[arg(long, value_name = "NAME", value_parser = filled)]
+    #[arg(long, value_name = "NAME", value_parser = filled, help_heading = "Reading the source")]
     pub(crate) from_namespace: Option<String>,
     /// How to read an SQL dump: in `mysql` a backslash begins an escape, and in `standard` it doesn't [default: as the
     /// dump shows]
-    #[arg(long, value_name = "NAME", value_parser = dialect)]
+    #[arg(long, value_name = "NAME", value_parser = dialect, help_heading = "Reading the source")]
     pub(crate) dialect: Option<Dialect>,
     /// User to log in as at the other server
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Reading the source")]
     pub(crate) from_username: Option<String>,
     /// Password at the other server
     #[arg(long, value_name = "TEXT", env = "NACRE_FROM_PASSWORD", hide_env_values = true)]
+    #[arg(help_heading = "Reading the source")]
     pub(crate) from_password: Option<String>,
 }
 

@@ -72,6 +72,11 @@ impl Screen {
         let _ = writeln!(io::stderr(), "nacre: {}", one_line(text));
     }
 
+    /// Prints an item of the list that a remark has announced.
+    pub(super) fn item(&self, text: &str) {
+        let _ = writeln!(io::stderr(), "  {}", one_line(text));
+    }
+
     pub(super) fn json(&self, value: &impl Serialize) {
         if self.is_json {
             let _ = writeln!(io::stdout(), "{}", serde_json::to_string_pretty(value).unwrap_or_default());

@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::flags::{ConfigsFlags, SourceFlags};
 use crate::cli::client::{Client, Login, Reply};
 use crate::cli::endpoint::{Endpoint, Fault, encoded};
-use crate::cli::migrate;
 use crate::cli::namespaces::Namespaces;
+use crate::cli::{migrate, reader};
 use crate::error::{Error, Result};
 use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
 use crate::wire::json;
@@ -62,12 +62,19 @@ impl Server {
 
     /// Whether the user may read a configuration in the namespace with this id.
     pub(super) fn has_configurations(&self, id: &str) -> Result<bool> {
-        let search =
-            format!("/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=1&tenant={}", encoded(id));
-        match self.client.get(&search)? {
-            Ok(reply) if reply.is_denied() || reply.is_bad_request() || lacks_route(&reply) => Ok(false),
-            reply => self.read(reply).map(|page: Value| page.get("totalCount").and_then(Value::as_u64) > Some(0)),
-        }
+        Ok(self.first_names(id, 1)?.1 > 0)
+    }
+
+    /// Returns `GROUP/DATAID` of up to `count` configurations that the user may read in a namespace, and their total.
+    pub(super) fn first_names(&self, id: &str, count: usize) -> Result<(Vec<String>, usize)> {
+        let query = format!("search=accurate&dataId=&group=&pageNo=1&pageSize={count}&tenant={}", encoded(id));
+        let page: Value = match self.client.get(&format!("/v1/cs/configs?{query}"))? {
+            Ok(reply) if reply.is_denied() || reply.is_bad_request() || lacks_route(&reply) => Value::Null,
+            reply => self.read(reply)?,
+        };
+        let items = page.get("pageItems").and_then(Value::as_array).into_iter().flatten();
+        let names = items.map(|item| format!("{}/{}", reader::text(item, "group"), reader::text(item, "dataId")));
+        Ok((names.collect(), page.get("totalCount").and_then(Value::as_u64).unwrap_or_default() as usize))
     }
 
     /// Like [`id_of`](Self::id_of), for the commands about the past. An emptied namespace may still have change sets.

@@ -49,31 +49,35 @@ pub struct DrillFlags {
     /// The server to test, and the user to log in as.
     #[command(flatten)]
     pub target: TargetFlags,
-    /// Shell command that starts the server; it may stay in the foreground
+    /// Shell command that starts the server
+    ///
+    /// It may stay in the foreground.
     #[arg(long, value_name = "CMD")]
     pub start: String,
     /// Shell command that stops the server [default: send a signal]
-    #[arg(long, value_name = "CMD", conflicts_with = "kill")]
+    #[arg(long, value_name = "CMD", conflicts_with = "kill", help_heading = "Restart")]
     pub stop: Option<String>,
     /// Signal that stops the server
     #[arg(long, value_name = "SIGNAL", default_value = "KILL", ignore_case = true,
         value_parser = ["KILL", "TERM", "INT", "QUIT", "HUP", "ABRT"])]
+    #[arg(help_heading = "Restart")]
     pub kill: String,
     /// Process id of the server, if it already runs before the test
     #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(2..), conflicts_with = "pid_file")]
+    #[arg(help_heading = "Restart")]
     pub pid: Option<i32>,
     /// File with the process id of the server, if it already runs before the test. The file is read again each time
     /// before the test stops the server
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Restart")]
     pub pid_file: Option<PathBuf>,
     /// The server already runs before the test; --stop says how to stop it
-    #[arg(long, requires = "stop")]
+    #[arg(long, requires = "stop", help_heading = "Restart")]
     pub running: bool,
     /// Leave the server running when the test has ended
-    #[arg(long)]
+    #[arg(long, help_heading = "Restart")]
     pub leave_running: bool,
     /// File for the output of the server [default: a temporary file, which is kept after an error]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Restart")]
     pub server_log: Option<PathBuf>,
     /// Number of clients, each with one instance
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=5_000))]
@@ -83,50 +87,51 @@ pub struct DrillFlags {
     pub services: u32,
     /// Time between two heartbeats of a client
     #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span, conflicts_with = "grpc")]
+    #[arg(help_heading = "Timing")]
     pub beat_interval: Duration,
     /// Time between two readings of all instance lists
-    #[arg(long, value_name = "SPAN", default_value = "250ms", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "250ms", value_parser = span, help_heading = "Timing")]
     pub poll: Duration,
     /// How many times to restart the server
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     pub rounds: u32,
     /// How long clients send heartbeats before the server is stopped for the first time [default: the beat interval +
     /// 1s]
-    #[arg(long, value_name = "SPAN", value_parser = span)]
+    #[arg(long, value_name = "SPAN", value_parser = span, help_heading = "Timing")]
     pub warm: Option<Duration>,
     /// How long the server stays down before the test starts it again
-    #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = span, help_heading = "Restart")]
     pub down: Duration,
     /// After a restart, the test continues when no instance has been missing from the instance lists for this time
     /// [default: the beat interval + 3s; with --grpc, 10s]
-    #[arg(long, value_name = "SPAN", value_parser = span)]
+    #[arg(long, value_name = "SPAN", value_parser = span, help_heading = "Timing")]
     pub settle: Option<Duration>,
     /// Time limit for each stop of the server. After each start, the instance lists must be complete within the same
     /// time
-    #[arg(long, value_name = "SPAN", default_value = "120s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "120s", value_parser = span, help_heading = "Timing")]
     pub patience: Duration,
     /// Fail when more instances than this are missing from the instance lists at the same time
-    #[arg(long, value_name = "N", default_value_t = 0)]
+    #[arg(long, value_name = "N", default_value_t = 0, help_heading = "Limits")]
     pub max_missing: u32,
     /// Fail when more clients than this have to register again, because the server has lost their instances
-    #[arg(long, value_name = "N", default_value_t = 0)]
+    #[arg(long, value_name = "N", default_value_t = 0, help_heading = "Limits")]
     pub max_reregistrations: u32,
     /// Longest allowed time in milliseconds from a stop of the server until its instance lists contain all instances
     /// again [default: no limit]
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", help_heading = "Limits")]
     pub max_gap_ms: Option<u64>,
     /// Fail when more pushes (messages about changed services) than this are lost [default: no limit]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Limits")]
     pub max_lost_pushes: Option<u32>,
     /// Random seed; with the same seed, clients have the same names and send heartbeats at the same times
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Timing")]
     pub seed: u64,
     /// Add the results of an earlier test to the chart, for example to compare two servers. FILE is the file that the
     /// earlier test wrote with --json. Repeat the flag to add more files
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Reports")]
     pub with: Vec<PathBuf>,
     /// Name of the server in the reports
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", help_heading = "Reports")]
     pub label: Option<String>,
     /// Write an HTML page with charts to this file
     #[arg(long, value_name = "FILE")]
@@ -135,11 +140,12 @@ pub struct DrillFlags {
 
 /// The flags of `nacre drill` that only the drill for configurations has.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
-#[command(next_help_heading = "Drill for configurations")]
 #[non_exhaustive]
 pub struct ConfigDrillFlags {
-    /// Test this number of configurations instead of instances. Each client listens to one of them, and all texts are
-    /// read as often as --poll says. The defaults of --warm and --settle are then 2s and 3s
+    /// Test N configurations instead of instances
+    ///
+    /// Each client listens to one of them, and all are read as often as --poll says. The defaults of --warm and
+    /// --settle are then 2s and 3s.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     #[arg(conflicts_with_all = ["services", "beat_interval", "max_missing", "max_reregistrations", "max_lost_pushes", "with"])]
     pub configurations: Option<u32>,
@@ -147,24 +153,25 @@ pub struct ConfigDrillFlags {
 
 /// The flags of `nacre drill` that only the drill with the user's own applications has.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
-#[command(next_help_heading = "Drill with your own applications")]
 #[non_exhaustive]
 pub struct WatchFlags {
-    /// Simulate no clients, but watch the instances that are registered: all of them, unless --namespace or --group is
-    /// given. They must not change for the time --warm before the stop. Its default is then 2s, or 10s if the drill
-    /// starts the server, and that of --settle is 30s
+    /// Watch your own applications, and simulate none
+    ///
+    /// The drill watches all registered instances, unless --namespace or --group is given. They must not change for the
+    /// time --warm before the stop. Its default is then 2s, or 10s if the drill starts the server, and that of --settle
+    /// is 30s.
     #[arg(long, conflicts_with_all = ["configurations", "clients", "services", "beat_interval", "grpc", "seed", "with"])]
     #[arg(conflicts_with_all = ["max_reregistrations", "max_lost_pushes"])]
     pub watch: bool,
     /// Call this URL of an application as often as --poll says. A call fails unless it gets a status 2xx within 5s.
     /// Repeat the flag to add more URLs. Those of other machines need --allow-remote
-    #[arg(long, value_name = "URL", requires = "watch")]
+    #[arg(long, value_name = "URL", requires = "watch", help_heading = "With --watch")]
     pub probe: Vec<String>,
     /// Fail when more calls of one --probe than this fail in a round
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "probe")]
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "probe", help_heading = "With --watch")]
     pub max_failed_calls: u32,
     /// Fail when more instances than this have another weight, enabled state or metadata after a restart
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "watch")]
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "watch", help_heading = "With --watch")]
     pub max_changed: u32,
     /// The only namespace to watch.
     #[arg(skip)]

@@ -22,46 +22,55 @@ Exit codes:
 /// Flags of `nacre journal`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub struct JournalFlags {
-    /// URL of the node, such as http://127.0.0.1:8848. Without it, the command reads the file in the data folder
+    /// URL of the node, such as http://127.0.0.1:8848
+    ///
+    /// Without it, the command reads the file in the data directory.
     #[arg(long, value_name = "URL", conflicts_with_all = ["home", "data_dir"])]
     pub(crate) server: Option<String>,
     /// User to log in as [default: NACRE_USERNAME, if the node asks for a login]
-    #[arg(long, value_name = "NAME", requires = "password", requires = "server")]
+    #[arg(long, value_name = "NAME", requires = "password", requires = "server", help_heading = "Authentication")]
     pub(crate) username: Option<String>,
-    /// Password of the user. When it is given in the environment, other users of this machine can't see it
-    #[arg(long, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
+    /// Password of the user
+    ///
+    /// In the environment, other users of this machine can't see it.
+    #[arg(long, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true, help_heading = "Authentication")]
     pub(crate) password: Option<String>,
-    /// Home folder of the node, which may be running or stopped [env: NACOS_HOME] [default: the working directory]
+    /// Home directory [env: NACOS_HOME] [default: .]
+    ///
+    /// The node may be running or stopped.
     #[arg(long, value_name = "DIR")]
     pub(crate) home: Option<PathBuf>,
-    /// Data folder of the node [default: HOME/data]
+    /// Data directory [default: HOME/data]
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Only entries in the namespace with this name or id [default: all; with --at: public]
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", help_heading = "More filters")]
     pub(crate) namespace: Option<String>,
     /// Only entries in this group [default: all; with --at: DEFAULT_GROUP]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "More filters")]
     pub(crate) group: Option<String>,
     /// Only entries about this service
     #[arg(long, value_name = "NAME")]
     pub(crate) service: Option<String>,
     /// Only these kinds: instance, service, configuration, namespace, account, switch, node, outage, incident, trouble, miss
-    #[arg(long, value_name = "KIND,...")]
+    #[arg(long, value_name = "KIND,...", help_heading = "More filters")]
     pub(crate) kind: Option<String>,
     /// Only entries whose service, data id, user or role has this text in its name
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", help_heading = "More filters")]
     pub(crate) name: Option<String>,
     /// Only what this user has changed
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "More filters")]
     pub(crate) user: Option<String>,
     /// Only entries from this time on
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, alias = "from")]
     pub(crate) since: Option<String>,
     /// Only entries up to this time
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, alias = "to", conflicts_with = "follow")]
+    #[arg(help_heading = "More filters")]
     pub(crate) until: Option<String>,
-    /// Print the latest N entries [default: 50; with --since: all]
+    /// Print the latest N entries [default: 50]
+    ///
+    /// With --since, the default is all entries.
     #[arg(long, short = 'n', value_name = "N")]
     pub(crate) limit: Option<usize>,
     /// Go on printing new entries

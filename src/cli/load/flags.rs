@@ -108,46 +108,53 @@ pub struct LoadFlags {
     /// Number of services
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub services: u32,
-    /// Number of instances in each service. With --grpc and no scenario, each of them has its own client
+    /// Instances in each service
+    ///
+    /// With --grpc and no scenario, each of them has its own client.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub instances: u32,
     /// Number of clients that subscribe to the first service, to measure how soon they learn of a change. In a
     /// scenario, they are spread over all services and must end with the right lists
-    #[arg(long, value_name = "N", default_value_t = 0, requires = "grpc")]
+    #[arg(long, value_name = "N", default_value_t = 0, requires = "grpc", help_heading = "Measurement")]
     pub subscribers: u32,
     /// Number of connections
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=4_096))]
     pub connections: u32,
     /// Number of threads that send requests [default: half of the cores]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64), help_heading = "Measurement")]
     pub threads: Option<u32>,
-    /// Send this many requests per second, however slow the answers are. The latency of a late request counts from the
-    /// time when it was due [default: each connection sends its next request as soon as it has an answer]
+    /// Requests per second [default: as many as possible]
+    ///
+    /// They are sent however slow the answers are, and the latency of a late request counts from the time when it was
+    /// due. Without this flag, each connection sends its next request as soon as it has an answer.
     #[arg(long, value_name = "N")]
     pub rate: Option<f64>,
-    /// How long to measure [default: 10s, unless --count is given]. With --grpc and no scenario, the clients stay
-    /// connected for this time after all have registered
+    /// How long to measure [default: 10s]
+    ///
+    /// With --count, there is no default. With --grpc and no scenario, the clients stay connected for this time after
+    /// all have registered.
     #[arg(long, value_name = "SPAN", value_parser = span, conflicts_with = "count")]
     pub duration: Option<Duration>,
     /// Number of requests to measure; in the scenario config-listen, number of publications
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000_000_000))]
+    #[arg(help_heading = "Measurement")]
     pub count: Option<u64>,
     /// How long to send requests before the measurement begins
-    #[arg(long, value_name = "SPAN", default_value = "1s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "1s", value_parser = span, help_heading = "Measurement")]
     pub warm_up: Duration,
     /// Longest time to wait for an answer
-    #[arg(long, value_name = "SPAN", default_value = "10s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "10s", value_parser = span, help_heading = "Measurement")]
     pub timeout: Duration,
     /// After the measurement, the instance lists must contain all acknowledged changes within this time.
     /// The same limit holds until a published text can be read, and until all listeners have it
-    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span)]
+    #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span, help_heading = "Measurement")]
     pub verify_wait: Duration,
     /// Random seed; two runs with the same seed send the same requests
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, value_name = "N", default_value_t = 1, help_heading = "Measurement")]
     pub seed: u64,
     /// Don't deregister the instances at the end; the server removes them after a day. Configurations stay for
     /// good
-    #[arg(long)]
+    #[arg(long, help_heading = "Measurement")]
     pub keep: bool,
 }
 

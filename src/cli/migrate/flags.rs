@@ -27,30 +27,40 @@ Exit codes:
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
 pub struct MigrateFlags {
-    /// URL of the Nacos server, such as http://nacos.example:8848; add the context path if it is neither /nacos nor
-    /// /. With https://, the variable SSL_CERT_FILE can name the certificates to trust
+    /// URL of Nacos, such as http://nacos.example:8848
+    ///
+    /// Add the context path if it is neither /nacos nor /. With https://, the variable SSL_CERT_FILE can name the
+    /// certificates to trust.
     #[arg(long, value_name = "URL")]
     #[allow(rustdoc::bare_urls, reason = "this comment is the text of --help")]
     pub from: String,
-    /// Administrator of the Nacos server to log in as [default: NACRE_USERNAME, if the server asks for a login]
+    /// Administrator of Nacos to log in as
+    ///
+    /// If Nacos has authentication, the default is the variable NACRE_USERNAME.
     #[arg(long, value_name = "NAME", requires = "password")]
     pub username: Option<String>,
-    /// Password of the user. When it is given in the environment, other users of this machine can't see it
+    /// Password of the user
+    ///
+    /// In the environment, other users of this machine can't see it.
     #[arg(long, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
-    /// Home folder of the new node [env: NACOS_HOME] [default: the working directory]
+    /// Home directory [env: NACOS_HOME] [default: .]
     #[arg(long, value_name = "DIR")]
     pub home: Option<PathBuf>,
-    /// Folder of the store, which must have no data yet [default: data/ in the home folder]
+    /// Empty data directory [default: HOME/data]
     #[arg(long, visible_alias = "dir", value_name = "DIR")]
     pub data_dir: Option<String>,
-    /// Also copy the texts for this tag, which Nacos can't list. Give the flag once for each tag, also with --verify
+    /// Also copy the gray releases for this tag
+    ///
+    /// Nacos can't list them. Give the flag once for each tag, also with --verify.
     #[arg(long = "tag", value_name = "TAG")]
     pub tags: Vec<String>,
-    /// Read and check everything and print the result, but write nothing
+    /// Print the result, but write nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Copy nothing, but name what has changed in Nacos since it was copied to the data folder. nacre may be running
+    /// Name what has changed in Nacos since the copy
+    ///
+    /// This copies nothing, and nacre may be running.
     #[arg(long, conflicts_with = "dry_run")]
     pub verify: bool,
 }

@@ -22,7 +22,7 @@ use crate::store::tools;
 
 /// Flags of `nacre user try`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-#[command(after_help = "\
+#[command(after_long_help = "\
 Examples:
   nacre user try ann                     find ann and her roles in the directory
   nacre user try ann --stdin < password  check her password too
@@ -38,7 +38,7 @@ pub struct TryFlags {
     /// Log in at the identity provider with a browser, and paste the address that it returns to
     #[arg(long, conflicts_with = "stdin")]
     browser: bool,
-    /// Home folder of the node [env: NACOS_HOME] [default: the working directory]
+    /// Home directory [env: NACOS_HOME] [default: .]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
 }

@@ -17,16 +17,16 @@ pub struct StartFlags {
     /// Run for another program, such as a test. The node takes free ports on 127.0.0.1 unless others are set, prints
     /// them as a line of JSON when it is ready, and ends when its parent process or a pipe on its standard input does.
     /// Lines on that pipe, such as `hang` and `heal`, make it fail on purpose
-    #[arg(long)]
+    #[arg(long, help_heading = "Tests")]
     pub(crate) owned: bool,
     /// Erase the ephemeral instances and the subscriptions, as a restart of Nacos does. All other data stay
-    #[arg(long)]
+    #[arg(long, help_heading = "Tests")]
     pub(crate) forget_instances: bool,
     /// Allow --forget-instances for a member. All members must have been down together, and start with both flags
-    #[arg(long, requires = "forget_instances")]
+    #[arg(long, requires = "forget_instances", help_heading = "Tests")]
     pub(crate) peers_forget_too: bool,
     /// Refuse registrations until the owner writes `heal` to the standard input
-    #[arg(long, requires = "owned")]
+    #[arg(long, requires = "owned", help_heading = "Tests")]
     pub(crate) hold_registrations: bool,
 }
 
@@ -61,15 +61,19 @@ pub struct PreloadFlags {
     /// Fill an empty node with the configurations in a folder, a ZIP file, an SQL dump or a backup. A node that has data
     /// stays as it is
     #[arg(long, value_name = "PATH", env = "NACRE_PRELOAD", value_parser = OsStringValueParser::new().map(PathBuf::from))]
+    #[arg(help_heading = "Initial configurations")]
     pub(crate) preload: Option<PathBuf>,
     /// Namespace for --preload, which is created [default: those of the source, or else public]
     #[arg(long, value_name = "ID", env = "NACRE_PRELOAD_NAMESPACE", requires = "preload")]
+    #[arg(help_heading = "Initial configurations")]
     pub(crate) preload_namespace: Option<String>,
     /// Group of the loose files of --preload [default: DEFAULT_GROUP, for those that look like configurations]
     #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_GROUP", requires = "preload")]
+    #[arg(help_heading = "Initial configurations")]
     pub(crate) preload_group: Option<String>,
     /// How to read an SQL dump of --preload: `mysql` or `standard` [default: as the dump shows]
     #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_DIALECT", value_parser = dialect, requires = "preload")]
+    #[arg(help_heading = "Initial configurations")]
     pub(crate) preload_dialect: Option<Dialect>,
 }
 
