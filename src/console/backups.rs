@@ -13,7 +13,7 @@ words! {
     off: "Not automatic" / "未开启自动备份";
     on: "Automatic" / "自动备份";
     failing: "Backups are failing" / "备份异常";
-    how: "The server makes backups by itself if it has a folder for them, best on another disk:" / "指定备份目录后，节点会自动备份。该目录最好位于另一块磁盘：";
+    how: "The server makes backups by itself if you give it a directory, ideally on another disk:" / "指定备份目录后，节点会自动备份。该目录最好位于另一块磁盘：";
     download: "Download a backup" / "下载备份";
     latest: "Latest" / "最近备份";
     ago: "{} ago" / "{}前";

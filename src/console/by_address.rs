@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use super::service::instances::state_of;
+use super::service::instances::{address_cell, state_of};
 use super::table::{actions_head, paginate, table};
 use super::view::View;
 use super::widgets::{element_id, namespace_badge, number};
 use super::words::fill;
-use super::{Content, instance, online};
+use super::{Content, online};
 use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
@@ -72,12 +72,12 @@ fn row(view: &View, key: &ServiceKey, slot: &Slot, has_actions: bool) -> Markup 
     html! {
         tr id=(element_id(&["found", &key.namespace, &key.name, slot.cluster(), slot.ip(), &port, kind])) {
             @if may_write { (toggle.checkbox()) } @else if has_actions { td {} }
-            td.long { a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) }
+            td.long.name { a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) }
             td { small { (key.group()) } }
-            td.mono { (instance::link(view, &slot.key(key))) }
-            td { (slot.cluster()) }
+            (address_cell(view, key, slot))
+            td data-label=(words.cluster) { (slot.cluster()) }
             td { (state_of(words, slot, &instance).1) }
-            td.num { (instance.weight) }
+            td.num data-label=(words.weight) { (instance.weight) }
             @if may_write { td.act { (toggle.button(words)) } } @else if has_actions { td {} }
         }
     }

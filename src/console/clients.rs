@@ -57,12 +57,12 @@ fn row(view: &View, member: &str, client: &Connection) -> Markup {
         tr id=(element_id(&["client", member, &client.address.to_string()])) {
             td.long { (application(view, &client.app)) br; small { (client.agent) } }
             td.mono { a href=(href) { (client.address) } }
-            td.when { code { (member) } br; small { (view.words.since) " " (time(client.since_ms, DATE_AND_TIME)) } }
-            td.long { ul {
+            td.when data-label=(view.words.connected_to) { code { (member) } br; small { (view.words.since) " " (time(client.since_ms, DATE_AND_TIME)) } }
+            td.long data-label=(view.words.registers) { ul {
                 @for key in &client.instances.first { li { a href=(instance::href(view, key)) { (name(&key.service)) } } }
                 (more(client.instances.more))
             } }
-            td.long { ul {
+            td.long data-label=(view.words.subscribes_to) { ul {
                 @for key in &client.subscriptions.first { li { (service_link(view, key)) } }
                 (more(client.subscriptions.more))
             } }

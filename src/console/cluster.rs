@@ -172,9 +172,9 @@ fn member_line(view: &View, group: Option<&GroupState>, member: &Member, (servic
                     @if member.failures > 0 { small { (fill(words.failed_calls, &[&member.failures])) } }
                 }
                 span { small { (words.raft_role) } (role) }
-                span { small { (words.api_version) } (version.unwrap_or(words.unknown)) }
+                span { small { (words.api_version) } @if let Some(version) = version { "Nacos " (version) } @else { (words.unknown) } }
                 span { small { (words.last_report) } (report.as_deref().unwrap_or(words.unknown)) }
-                span title=(words.owned_hint) { small { (words.owned) } (number(services)) " / " (number(instances)) }
+                span title=(words.owned_hint) { small { (words.owned) } (fill(words.owned_counts, &[&number(services), &number(instances)])) }
             }
             pre tabindex="0" { (metadata(member, is_own)) }
         }

@@ -12,7 +12,7 @@ use super::service::instances::{last_beat_or_check, state_of};
 use super::service::{self, edits};
 use super::view::View;
 use super::widgets::{DATE_AND_TIME, time};
-use super::words::fill;
+use super::words::{Words, fill};
 use super::{Content, Status, clients, gaps, online};
 use crate::api;
 use crate::api::instances::lists::Slot;
@@ -31,6 +31,10 @@ pub(super) fn href(view: &View, key: &InstanceKey) -> String {
 /// Draws the address of an instance as a link to its page.
 pub(super) fn link(view: &View, key: &InstanceKey) -> Markup {
     html! { a href=(href(view, key)) { (key.ip) ":" (key.port) } }
+}
+
+pub(super) fn kind(words: &Words, slot: &Slot) -> &'static str {
+    if slot.is_ephemeral() { words.is_ephemeral } else { words.is_persistent }
 }
 
 fn find(view: &View) -> Option<(Arc<Service>, Arc<Slot>)> {
@@ -99,7 +103,7 @@ fn state(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Ma
             }
             div.in { dl.facts.long {
                 dt { (words.state) } dd { (state_of(words, slot, instance).1) }
-                dt { (words.instance_kind) } dd { @if slot.is_ephemeral() { (words.is_ephemeral) } @else { (words.is_persistent) } }
+                dt { (words.instance_kind) } dd { (kind(words, slot)) }
                 dt { (words.cluster) } dd { (slot.cluster()) }
                 dt { (words.weight) } dd { (instance.weight) }
                 @if let Some(id) = &instance.id { dt { (words.instance_id) } dd { code { (id) } } }

@@ -98,11 +98,11 @@ fn draw_row(view: &View, row: &Row) -> Markup {
                 a href=(in_namespace(&row.id, "services", &[])) { @if name.is_empty() { (row.id) } @else { (name) } }
                 @if row.label.is_none() { " " (badge(Severity::Idle, words.unnamed)) }
             }
-            td.long { code { (row.id) } }
+            td.long.id data-label=(words.id) { code { (row.id) } }
             td.long.soft { (description) }
-            td.num { (row.services) }
-            td.num { (row.instances) }
-            td.num { (row.configurations) }
+            td.num data-label=(words.services) { (row.services) }
+            td.num data-label=(words.instances) { (row.instances) }
+            td.num data-label=(words.configuration_count) { (row.configurations) }
             @if view.may(ADMIN) { td.act { (actions(words, row, name, description)) } }
         }
     }
@@ -120,6 +120,7 @@ fn actions(words: &Words, row: &Row, name: &str, description: &str) -> Markup {
         ("namespaceDesc", description),
         ("services", &row.services),
         ("instances", &row.instances),
+        ("configurations", &row.configurations),
     ]);
     let button = |dialog: &str, text: &str| html! { button.small type="button" data-opens=(dialog) data-fills=(values) { (text) } };
     html! {
@@ -128,7 +129,7 @@ fn actions(words: &Words, row: &Row, name: &str, description: &str) -> Markup {
             Some(_) if row.id == DEFAULT_NAMESPACE => {},
             Some(_) => { (button("rename", words.rename)) " " (button("delete", words.delete)) },
             // Clients may use any text as the id of a namespace. But the API can't store a name for a namespace whose
-            // id is too long or contains special characters. So the row of this namespace has no button "Name it".
+            // id is too long or contains special characters. So the row of this namespace has no button "Add a name".
             None if !is_id(&row.id) => {},
             None => (button("name", words.name_it)),
         }
@@ -156,6 +157,7 @@ fn dialogs(view: &View) -> Markup {
         dl.facts {
             dt { (words.services) } dd { output name="services" {} }
             dt { (words.instances) } dd { output name="instances" {} }
+            dt { (words.configuration_count) } dd { output name="configurations" {} }
         }
     };
     let (create, update, remove) =

@@ -71,7 +71,7 @@ pub(super) fn form(words: &Words, serving: Option<usize>) -> Markup {
 
 /// Draws the head of the column of checkboxes, with a checkbox that selects all rows.
 pub(super) fn select_all(words: &Words) -> Markup {
-    html! { th { input type="checkbox" data-switches="all" aria-label=(words.select_all); } }
+    html! { th data-label=(words.select_all) { input type="checkbox" data-switches="all" aria-label=(words.select_all); } }
 }
 
 fn button(words: &Words, to_enable: bool, row: Option<&Toggle>) -> Markup {

@@ -94,14 +94,14 @@ fn breadcrumbs(view: &View, group: &str) -> Markup {
 /// Draws a notice if too few instances of the service are healthy. Clients then also get the unhealthy instances, so
 /// that the few healthy ones aren't overloaded.
 fn protection_notice(view: &View, service: &Service) -> Markup {
-    let (counts, settings) = (service.counts(), service.settings());
+    let settings = service.settings();
     let Some((healthy, all)) = service.any_protection().filter(|(healthy, all)| healthy < all) else { return html! {} };
     let words = view.words;
     let percent = (f64::from(settings.protect_threshold) * 1000.0).round() / 10.0;
-    let values: [&dyn std::fmt::Display; 4] = [&healthy, &all, &percent, &counts.enabled];
+    let effect = if healthy == 0 { words.protection_of_none } else { words.protection_effect };
     html! {
         p.note #protected { span {
-            b { (words.protection_active) } " " (fill(words.protection_effect, &values))
+            b { (words.protection_active) } " " (fill(effect, &[&healthy, &all, &percent, &service.counts().enabled]))
             @if settings.protect_threshold <= 0.0 { " " (words.protection_of_old_clients) }
         } }
     }

@@ -157,20 +157,20 @@ fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
     let (words, key) = (view.words, summary.service.key());
     html! {
         tr id=(element_id(&["service", &key.name])) class=(class) {
-            td.long {
+            td.long.name {
                 a href=(view.service_href(key, part)) { (key.plain_name()) } " "
                 @if let Some((_, form)) = incident { (incidents::mark(view, *form)) " " }
                 @match summary.trouble() {
-                    Some(Trouble::Dead) => (badge(Severity::Bad, words.no_healthy)),
+                    Some(Trouble::Dead) if incident.is_none() => (badge(Severity::Bad, words.no_healthy)),
                     Some(Trouble::Protected) => (badge(Severity::Warn, words.protected)),
-                    Some(Trouble::Unhealthy) | None => {},
+                    Some(Trouble::Dead | Trouble::Unhealthy) | None => {},
                 }
             }
             td { small { (key.group()) } }
             td { (health_bar(words, summary, former_size)) }
-            td.num { (summary.counts.clusters) }
-            td.num { @match subscribers(view, summary) { 0 => (words.unknown), count => (number(count)) } }
-            td.num.soft { (time_since(view, summary.counts.changed_ms)) }
+            td.num data-label=(words.clusters) { (summary.counts.clusters) }
+            td.num data-label=(words.subscribers) { @match subscribers(view, summary) { 0 => (words.unknown), count => (number(count)) } }
+            td.num.soft data-label=(words.last_change) { (time_since(view, summary.counts.changed_ms)) }
         }
     }
 }
@@ -180,7 +180,8 @@ pub(super) fn time_since(view: &View, changed_ms: u64) -> String {
     if changed_ms == 0 {
         return view.words.unknown.to_owned();
     }
-    duration(view.words, view.app.date_ms().saturating_sub(view.app.date_of(changed_ms)))
+    let ms = view.app.date_ms().saturating_sub(view.app.date_of(changed_ms));
+    fill(view.words.ago, &[&duration(view.words, ms)])
 }
 
 /// Returns the CSS class for the row of a service. It colours the left edge if the service has unhealthy instances.

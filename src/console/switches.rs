@@ -93,15 +93,15 @@ pub(super) fn draw(view: &View) -> Content {
             tr id={ "w-" (one.name) } {
                 td { code { (one.name) } @if is_changed(one.name) { " " span.mark.blue { (words.changed_mark) } } }
                 td { ((one.meaning)(words)) }
-                td { code { (shown_value(&now, one.name)) } }
-                td.soft { code { (shown_value(&defaults, one.name)) } }
+                td data-label=(words.value) { code { (shown_value(&now, one.name)) } }
+                td.soft data-label=(words.default_value) { code { (shown_value(&defaults, one.name)) } }
                 @if view.may(WRITE_SWITCHES) { td.act { @if !one.entry.is_empty() { (edit_button(view, one, now.get(one.name))) } } }
             }
         }
     };
     let idle_heads = html! { th { (words.name) } th { (words.value) } th { (words.default_value) } };
     let idle_rows = html! {
-        @for name in idle { tr { td { code { (name) } } td { code { (shown_value(&now, name)) } } td.soft { code { (shown_value(&defaults, name)) } } } }
+        @for name in idle { tr { td { code { (name) } } td data-label=(words.value) { code { (shown_value(&now, name)) } } td.soft data-label=(words.default_value) { code { (shown_value(&defaults, name)) } } } }
     };
     let main = html! {
         div.head {
@@ -200,7 +200,7 @@ fn log_row(view: &View, logger: &Logger, dialog: &str) -> Markup {
         tr id={ "l-" (logger.name) } {
             td { code { (logger.name) } }
             td.soft { @for target in logger.targets { code { (target) } " " } }
-            td { (level.unwrap_or(words.as_configured)) @if level.is_some() { " " span.mark.blue { (words.changed_mark) } } }
+            td data-label=(words.log_level) { (level.unwrap_or(words.as_configured)) @if level.is_some() { " " span.mark.blue { (words.changed_mark) } } }
             @if view.may(ADMIN) {
                 td.act { button.small type="button" data-opens=(dialog) data-fills=(values) { (words.edit) } }
             }

@@ -127,7 +127,8 @@ pub(super) fn search_field(view: &View, name: &str, size: usize, label: &str) ->
     }
 }
 
-/// Draws a table. Where the window is too narrow, only the table scrolls sideways and not the whole page.
+/// Draws a table. On a phone, each row becomes a few lines, and the heads are gone. So a cell that doesn't explain itself
+/// needs the attribute `data-label`.
 pub(super) fn table(heads: Markup, rows: Markup) -> Markup {
     html! { div.wide { table { thead { tr { (heads) } } tbody { (rows) } } } }
 }

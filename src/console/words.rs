@@ -39,7 +39,7 @@ words! {
     close: "Close" / "关闭";
     no_answer: "No answer for" / "服务器无响应：";
     need_attention: "services that need attention" / "需要关注的服务";
-    store_failed: "The store takes no writes." / "存储无法写入。";
+    store_failed: "The store can't save changes." / "存储无法写入。";
     not_ready: "Clients are not served yet:" / "尚未向客户端提供服务：";
     members_down: "Servers that don't answer:" / "无响应的节点：";
     auth_off: "Authentication is off." / "未开启鉴权。";
@@ -58,7 +58,7 @@ words! {
     // Lists
     nothing_found: "Nothing found" / "没有结果";
     rows_of: "{} to {} of {}" / "第 {} 到 {} 条，共 {} 条";
-    all_rows: "All {}" / "共 {} 条";
+    all_rows: "{} in total" / "共 {} 条";
     rows_per_page: "Rows per page" / "每页条数";
     list_pages: "Pages of this list" / "列表分页";
     previous: "Previous page" / "上一页";
@@ -70,10 +70,10 @@ words! {
     add: "Add" / "添加";
     edit: "Edit" / "编辑";
     undo: "Undo" / "撤销";
-    left_meanwhile: "It has left meanwhile." / "该实例已离开。";
+    left_meanwhile: "This instance is no longer registered." / "该实例已离开。";
     too_long: "Too long to be edited here. The API can change it." / "内容过长，无法在此编辑，请使用 API 修改。";
     actions: "Actions" / "操作";
-    select_all: "All of this page" / "本页全部";
+    select_all: "Select all on this page" / "本页全部";
     lines_hint: "One name=value per line." / "每行一个 name=value。";
 
     // Overview
@@ -84,11 +84,11 @@ words! {
     five_minutes: "5 min" / "5 分钟";
     one_hour: "1 h" / "1 小时";
     heartbeats: "Heartbeats" / "心跳";
-    unknown_beats: "{} unknown" / "{} 个未知";
+    unknown_beats: "{} for unknown instances" / "{} 个来自未知实例";
     connections: "Connections" / "连接数";
     changes: "Changes" / "变更";
     grpc_requests: "gRPC requests" / "gRPC 请求";
-    refused_and_mean: "{} refused, mean {} ms" / "{} 个被拒绝，平均 {} 毫秒";
+    refused_and_mean: "{} refused, {} ms on average" / "{} 个被拒绝，平均 {} 毫秒";
     pushes: "Pushes" / "推送";
     delivered: "{} % delivered" / "送达 {} %";
     disk_sync: "Disk sync" / "磁盘同步";
@@ -97,8 +97,8 @@ words! {
     attention: "Needs attention" / "需要关注";
     all_services: "All services" / "全部服务";
     show_all_of: "Show all {}" / "查看全部 {} 个";
-    all_well: "All services are well." / "所有服务均正常。";
-    dead_effect: "no healthy instance: clients of 1.x receive all of them" / "无健康实例：1.x 客户端会得到全部实例";
+    all_well: "All services are healthy." / "所有服务均正常。";
+    dead_effect: "no healthy instance: Nacos 1.x clients get the unhealthy ones" / "无健康实例：1.x 客户端会得到不健康的实例";
     unhealthy_count: "{} unhealthy" / "{} 个不健康";
     protected_at: "protection active: {} % healthy, threshold {} %" / "已触发保护：健康 {} %，阈值 {} %";
     first_steps: "Register the first instance" / "注册第一个实例";
@@ -127,12 +127,12 @@ words! {
     from_peer: "The data came from {}" / "数据来自 {}";
     from_peer_effect: "This server had none of its own, so it took over those of another server before it served clients." / "此节点没有自己的数据，因此在为客户端服务之前从其他节点获取。";
     back_damaged: "Back after {}, but the store was damaged" / "{}后恢复，但存储已损坏";
-    back_with_losses: "Back after {}, but {} {row was|rows were} damaged" / "{}后恢复，但有 {} 行数据损坏";
+    back_with_losses: "Back after {}, but {} {record was|records were} damaged" / "{}后恢复，但有 {} 条记录损坏";
     restored_rest: "{} {instance|instances} of {} {service|services} could be restored." / "已恢复 {1} 个服务的 {0} 个实例。";
     damage_kept: "The damaged files are kept in" / "损坏的文件保存在";
     damage_verify: "To see what is wrong with them:" / "查看损坏详情：";
     back_incomplete: "Back after {}, but the store had failed before" / "{}后恢复，但此前存储已出现故障";
-    incomplete_effect: "The store took no more writes after" / "存储停止写入的时间：";
+    incomplete_effect: "The store saved no changes after" / "存储停止写入的时间：";
     back_after_long: "Back after {}: instances wait for their clients" / "{}后恢复：实例等待其客户端恢复";
     long_effect: "{} of {} instances are presumed dead after such a long time. Callers get each one again when its client is back." / "停机时间过长，{1} 个实例中有 {0} 个被推定为已失效。其客户端恢复后，调用方才会再次获得这些实例。";
     unknown_time: "an unknown time" / "未知时长";
@@ -142,7 +142,7 @@ words! {
     last_alive: "last seen alive" / "最后存活时间";
     later: "{} later" / "{}后";
     process_started: "process started" / "进程启动";
-    rows_restored: "{} {row|rows} restored and verified" / "恢复并校验 {} 行";
+    rows_restored: "{} {record|records} restored and verified" / "恢复并校验 {} 条记录";
     ready: "ready for requests" / "开始接受请求";
     since_restart: "Since the restart" / "重启以来";
     beating_again: "Sending heartbeats again" / "已恢复心跳";
@@ -167,24 +167,24 @@ words! {
     when_synced: "once they are on disk. They survive a power failure." / "写入磁盘后确认，断电不丢失。";
     when_written: "once the operating system has them. They survive a killed process, but not a power failure." / "交给操作系统后确认，进程被终止不丢失，断电可能丢失。";
     when_interval: "at once, and written every {}. A killed process loses what came after that." / "立即确认，每 {} 写入一次。进程被终止时丢失其后的变更。";
-    rows: "Rows" / "行数";
-    of_size: "of {}" / "共 {}";
-    file: "Files" / "文件";
-    capacity: "Disk" / "磁盘";
-    taken: "{} taken" / "已用 {}";
-    quota_in_force: "Quota in force" / "生效的配额";
+    rows: "Stored data" / "已存储的数据";
+    records_and_size: "{} {record|records}, {}" / "{} 条记录，{}";
+    file: "Size of the files" / "文件大小";
+    capacity: "Space for nacre" / "可用磁盘空间";
+    taken: "{} used" / "已用 {}";
+    quota_in_force: "Quota for configurations" / "配置的配额";
     limited_by_disk: "limited by a disk" / "受磁盘限制";
-    given_way: "Evicted or refused" / "已清理或拒绝";
-    given_way_counts: "{} {entry|entries} of the history, {} {publication|publications}, {} {registration|registrations}" / "{} 条历史记录，{} 次发布，{} 次注册";
-    compacted_at: "compacted at {}" / "达到 {} 时压缩";
+    given_way: "For lack of space" / "因空间不足";
+    given_way_counts: "{} history {entry|entries} erased, {} {publication|publications} and {} {registration|registrations} refused" / "已清理 {} 条历史记录，拒绝 {} 次发布和 {} 次注册";
+    compacted_at: "the next compaction is at {}" / "达到 {} 时压缩";
     batching: "Batching" / "批量写入";
-    rows_per_batch: "{} rows per batch" / "每批 {} 行";
+    rows_per_batch: "{} records per write, on average" / "平均每次写入 {} 条记录";
     queued_writes: "Queued writes" / "排队的写入";
-    of_most: "{} of {}" / "{} / {}";
-    failures: "Failures" / "故障次数";
+    of_most: "{} of at most {}" / "{}，上限 {}";
+    failures: "Failed writes" / "写入失败次数";
     compactions: "Compactions" / "压缩次数";
     five_minutes_ago: "5 min ago" / "5 分钟前";
-    from_zero_to: "0 to {}" / "0 到 {}";
+    from_zero_to: "scale: 0 to {}" / "纵轴：0 到 {}";
     now: "now" / "现在";
 
     // Services
@@ -204,12 +204,12 @@ words! {
     empty: "Empty" / "空服务";
     all: "All" / "全部";
     no_healthy: "no healthy instance" / "无健康实例";
-    protected: "protected" / "触发保护阈值";
+    protected: "protection active" / "触发保护阈值";
     share: "{} of {} healthy" / "{1} 个实例中 {0} 个健康";
     offline_count: "{} offline" / "{} 个已下线";
     no_service_matches: "No service matches these filters." / "没有符合条件的服务。";
     no_services: "There is no service in this namespace yet." / "此命名空间还没有服务。";
-    also_in: "It is in other namespaces:" / "其他命名空间中有：";
+    also_in: "Found in other namespaces:" / "其他命名空间中有：";
     remove_filters: "Show all services" / "查看全部服务";
     instances_at: "Instances at {}" / "地址为 {} 的实例";
     instances_found: "{} {instance|instances} in {} {service|services}" / "{1} 个服务中的 {0} 个实例";
@@ -217,7 +217,7 @@ words! {
 
     new_service: "New service" / "创建服务";
     create: "Create" / "创建";
-    threshold_hint: "0 to 1. With so few healthy instances clients get all of them; 0 turns that off." / "0 到 1。健康实例比例不高于此值时，客户端得到全部实例；0 表示关闭。";
+    threshold_hint: "0 to 1. If no more than this share of the instances is healthy, clients get the unhealthy ones too. 0 turns that off." / "0 到 1。健康实例比例不高于此值时，客户端得到全部实例；0 表示关闭。";
     take_offline: "Take offline" / "下线";
     put_online: "Put online" / "上线";
     taken_offline: "Taken offline" / "已下线";
@@ -232,7 +232,7 @@ words! {
     connected_since: "Connected since" / "连接时间";
     since: "since" / "连接于";
     notified_by: "Notified by" / "推送节点";
-    client_use: "Use" / "关系";
+    client_use: "Relation" / "关系";
     registers: "Registers" / "注册";
     subscribes_to: "Subscribes to" / "订阅";
     and_more: "and {} more" / "还有 {} 个";
@@ -242,7 +242,7 @@ words! {
     gaps: "Clients, subscribers and checks of some servers are not shown:" / "部分节点的客户端、订阅者和检查结果未显示：";
     gap_no_answer: "has not answered." / "无响应。";
     gap_unsupported: "runs an older version or Nacos." / "运行的是旧版本或 Nacos。";
-    none_on_the_rest: "The servers that have answered know of none." / "已响应的节点上没有找到。";
+    none_on_the_rest: "None was found on the servers that have answered." / "已响应的节点上没有找到。";
 
     // One instance
     instance: "Instance" / "实例";
@@ -255,8 +255,8 @@ words! {
     client_services: "What it registers and subscribes to" / "查看其注册和订阅";
     client_beats: "It uses HTTP and keeps the instance registered by heartbeats." / "客户端使用 HTTP，通过心跳维持注册。";
     client_away: "It is not connected. The instance is removed unless the client returns in time." / "客户端未连接。若未及时重连，实例将被删除。";
-    further_entry: "Entry {} at this address" / "此地址的第 {} 条注册信息";
-    entry_count: "{} entries" / "{} 条注册信息";
+    further_entry: "Registration {} at this address" / "此地址的第 {} 条注册信息";
+    entry_count: "{} registrations" / "{} 条注册信息";
     overridden: "overridden" / "已覆盖";
     overrides: "Overridden by an operator" / "运维覆盖的值";
     overridden_field: "Field" / "字段";
@@ -270,7 +270,7 @@ words! {
     reset_override: "Reset" / "重置";
     reset_override_more: "Reset …" / "重置……";
     reset_override_effect: "All fields get the values that the client registered. If an operator took the instance offline, it receives traffic again." / "所有字段恢复为客户端注册的值。被运维下线的实例将重新接收流量。";
-    last_check: "Last attempt" / "最近检查";
+    last_check: "Last check" / "最近检查";
     checked_by: "Checked by" / "检查节点";
     no_failed_check: "No current failure is known." / "当前没有已知的检查失败。";
     check_refused: "The connection was refused: nothing listens on the port of the check." / "连接被拒绝：检查端口未被监听。";
@@ -291,8 +291,9 @@ words! {
     instances: "Instances" / "实例";
     settings: "Settings" / "设置";
     protection_active: "Protection is active:" / "已触发保护阈值：";
-    protection_of_old_clients: "With a threshold of 0, this only applies to clients of Nacos 1.x." / "阈值为 0 时，仅对 Nacos 1.x 客户端生效。";
-    protection_effect: "only {} of {} instances are healthy and the threshold is {} %. Clients receive all {} that are online, so that the healthy ones are not overloaded." / "{1} 个实例中只有 {0} 个健康，阈值为 {2} %。客户端会得到全部 {3} 个在线实例，以免健康实例过载。";
+    protection_of_old_clients: "With a threshold of 0, only Nacos 1.x clients get unhealthy instances." / "阈值为 0 时，仅对 Nacos 1.x 客户端生效。";
+    protection_effect: "the share of healthy instances, {} of {}, is no more than the threshold of {} %. Clients receive all {} that are online, so that the healthy ones are not overloaded." / "{1} 个实例中只有 {0} 个健康，未超过 {2} % 的阈值。客户端会得到全部 {3} 个在线实例，以免健康实例过载。";
+    protection_of_none: "no instance is healthy. Clients get the unhealthy ones instead of an empty list." / "没有健康实例。客户端会得到不健康的实例，而不是空列表。";
     cluster: "Cluster" / "集群";
     all_clusters: "All clusters" / "全部集群";
     filter: "Filter" / "过滤";
@@ -301,8 +302,10 @@ words! {
     state: "State" / "状态";
     changed: "Changed" / "变更";
     last_beat: "Last heartbeat" / "最近心跳";
+    heard_ago: "heard {} ago" / "{}前有心跳";
     weight: "Weight" / "权重";
     metadata: "Metadata" / "元数据";
+    more_metadata: "{} more" / "还有 {} 项";
     is_healthy: "healthy" / "健康";
     no_heartbeat: "no heartbeat" / "无心跳";
     check_failed: "check failed" / "检查失败";
@@ -319,17 +322,17 @@ words! {
     minimum: "Minimum instances" / "最少实例数";
     minimum_hint: "An incident begins if the service stays below this many usable instances. Leave it empty for none." / "可用实例数持续低于此值时报告服务异常；留空表示不限。";
     threshold_none: "0: clients always get healthy instances only" / "0：客户端只得到健康实例";
-    threshold_effect: "{}: with at most {} % healthy instances clients get all of them" / "{}：健康实例不超过 {} % 时，客户端得到全部实例";
+    threshold_effect: "{}: if no more than {} % of the instances are healthy, clients get the unhealthy ones too" / "{}：健康实例不超过 {} % 时，客户端得到全部实例";
     selector: "Selector" / "服务路由类型";
     none: "none" / "无";
     checker: "Health check" / "健康检查";
-    check_port: "Port of the check" / "检查端口";
-    own_port: "that of the instance" / "使用实例端口";
+    check_port: "Port to check" / "检查端口";
+    own_port: "the instance's own port" / "使用实例端口";
     none_left: "No healthy instance would be left. Clients will find nothing to call." / "将没有健康实例，客户端将无实例可用。";
     weight_hint: "Relative share of the traffic; 0 means none." / "流量的相对比例；0 表示不分配。";
     metadata_hint: "One name=value per line; delete a line to remove its key. Changes stay when a client of Nacos 2.x or 3.x reconnects, and end with its process. A client of 1.x replaces them when it registers again." / "每行一个 name=value，删除一行即删除该键。Nacos 2.x 和 3.x 客户端重连后修改仍然保留，进程结束后失效；1.x 客户端重新注册时会以自己的值覆盖。";
     health_hint: "Only for clusters without a health check." / "仅用于不检查健康的集群。";
-    unchanged: "as it is" / "不变";
+    unchanged: "no change" / "不变";
     remove: "Remove" / "删除";
     remove_more: "Remove …" / "删除……";
     remove_effect: "A client that is still running registers again with its next heartbeat or when it next connects. To keep traffic away from it, take it offline instead." / "仍在运行的客户端会在下次心跳或下次连接时重新注册。若要停止向它分配流量，请改为下线。";
@@ -381,7 +384,7 @@ words! {
     // Access
     access: "Access" / "权限控制";
     access_facts: "Users have roles, and roles have permissions." / "用户拥有角色，角色拥有权限。";
-    accounts_closed: "Nothing can be changed here while authentication is off: whoever could, would be an admin once it is on. To turn it on:" / "未开启鉴权时不能修改，否则任何人都能在开启后成为管理员。开启方法：";
+    accounts_closed: "Accounts are read-only while authentication is off, because anyone could make themselves an admin. To turn it on:" / "未开启鉴权时不能修改，否则任何人都能在开启后成为管理员。开启方法：";
     users: "Users" / "用户列表";
     new_user: "New user" / "创建用户";
     new_user_hint: "A new user may do nothing until it has a role with permissions." / "新用户在绑定具有权限的角色之前没有任何权限。";
@@ -396,7 +399,7 @@ words! {
     unbind: "Unbind" / "解绑";
     unbind_more: "Unbind …" / "解绑……";
     unbind_effect: "If nobody else has this role, its permissions are deleted with it." / "如果没有其他用户拥有此角色，其权限会一并删除。";
-    admin_role_stays: "The admin role stays where it is" / "管理员角色不能变更";
+    admin_role_stays: "The admin role can't be unbound" / "管理员角色不能变更";
     permissions: "Permissions" / "权限管理";
     new_permission: "Add a permission" / "添加权限";
     resource: "Namespace or pattern" / "命名空间或资源";
@@ -405,7 +408,7 @@ words! {
     everything_in: "{}: services and configurations" / "{}：服务和配置";
     configurations_in: "{}: all configurations" / "{}：全部配置";
     services_only_in: "{}: all services" / "{}：全部服务";
-    action: "May" / "动作";
+    action: "Access" / "动作";
     may_read: "read" / "只读";
     may_write: "write" / "只写";
     may_both: "read and write" / "读写";
@@ -422,57 +425,58 @@ words! {
     tolerated_when_up: "{} when all are up" / "全部在线时为 {}";
     raft_log: "Raft log" / "Raft 日志";
     entries: "entries" / "条";
-    all_applied: "all applied here" / "本节点已全部应用";
-    to_apply: "{} not applied here yet" / "本节点还有 {} 条未应用";
+    all_applied: "all applied on this node" / "本节点已全部应用";
+    to_apply: "{} not applied on this node yet" / "本节点还有 {} 条未应用";
     replication: "Waiting for replication" / "等待同步";
-    copies: "copies" / "个副本";
+    copies: "updates" / "项变更";
     copies_for: "to {}" / "目标：{}";
     all_replicated: "all members have all changes" / "所有节点数据一致";
     no_majority: "There is no majority." / "没有多数派。";
     no_majority_effect: "Settings and persistent instances are read-only until another member returns. Ephemeral instances are not affected. If the others are lost for good, stop this one and run: nacre store go-on-alone" / "在其他节点恢复之前，设置和持久化实例只读。临时实例不受影响。如果其他节点永久丢失，请停止本节点并运行：nacre store go-on-alone";
     no_failure_left: "No further member may fail." / "不能再有节点故障。";
     no_failure_left_effect: "If another one fails, settings and persistent instances are read-only until one returns." / "若再有节点故障，在节点恢复之前，设置和持久化实例将变为只读。";
-    raft_role: "Raft" / "Raft";
+    raft_role: "Raft role" / "Raft 角色";
     is_leader: "leader" / "leader";
     is_follower: "follower" / "follower";
-    api_version: "API version" / "API 版本";
-    last_report: "Last report" / "最近上报";
+    api_version: "Reports itself as" / "对外报告的版本";
+    last_report: "Last heard" / "最近上报";
     ago: "{} ago" / "{}前";
     failed_calls: "Failed calls: {}" / "调用失败：{} 次";
-    owned: "Owned services" / "负责的服务";
-    owned_hint: "Services that it is responsible for, and their instances" / "该节点负责的服务数及其实例数";
+    owned: "Responsible for" / "负责";
+    owned_counts: "{} {service|services}, {} {instance|instances}" / "{} 个服务，{} 个实例";
+    owned_hint: "This node handles the heartbeats and checks of these services" / "该节点处理这些服务的心跳和健康检查";
     no_member_matches: "No member has such an address." / "没有符合此地址的节点。";
     runs_alone: "This server runs alone." / "此服务器以单机模式运行。";
     make_three: "From one server to three" / "从单机到三节点集群";
-    make_three_why: "A cluster of three goes on when one server fails. What this server knows is kept." / "三个节点中有一个故障时，集群仍可继续工作。本服务器的数据会保留。";
+    make_three_why: "A cluster of three keeps working when one server fails. The data of this server are kept." / "三个节点中有一个故障时，集群仍可继续工作。本服务器的数据会保留。";
     step_stop: "Stop this server." / "停止本服务器。";
     step_list: "Write all three addresses into this file, the same on every server:" / "在每台服务器的此文件中写入相同的三个地址：";
     step_secrets: "Switch authentication on for all three, with the same token key and the same server identity:" / "为三台服务器都开启鉴权，并配置相同的 token 密钥和服务器身份：";
-    step_start: "Start this server, and two others with empty data folders. They answer as soon as they have the data." / "启动本服务器，以及两台数据目录为空的服务器。它们取得数据后即开始服务。";
+    step_start: "Start this server, and two others with empty data directories. They answer as soon as they have the data." / "启动本服务器，以及两台数据目录为空的服务器。它们取得数据后即开始服务。";
     step_clients: "Give your clients all three addresses." / "将三个地址都配置到客户端。";
     copied: "Copied" / "已复制";
 
     // Namespaces
     namespaces: "Namespaces" / "命名空间";
-    namespaces_hint: "Clients know a namespace by its id. The name is for people." / "客户端使用命名空间 ID，名称仅供查看。";
+    namespaces_hint: "Clients use the ID of a namespace. The name is only for display." / "客户端使用命名空间 ID，名称仅供查看。";
     public_namespace: "For clients that name no namespace" / "供未指定命名空间的客户端使用";
     name: "Name" / "名称";
     id: "ID" / "命名空间 ID";
     description: "Description" / "描述";
     unnamed: "no name" / "未命名";
-    name_it: "Name it" / "命名";
+    name_it: "Add a name" / "命名";
     rename: "Rename" / "重命名";
     new_namespace: "New namespace" / "新建命名空间";
-    id_rule: "An id has only letters, digits, _ and -." / "ID 只能包含字母、数字、_ 和 -。";
-    id_taken: "This id is taken." / "此 ID 已被使用。";
-    id_hint: "Letters, digits, _ and -. Without one a random id is made." / "字母、数字、_ 和 -。不填则自动生成。";
+    id_rule: "An ID has only letters, digits, _ and -." / "ID 只能包含字母、数字、_ 和 -。";
+    id_taken: "This ID is taken." / "此 ID 已被使用。";
+    id_hint: "Letters, digits, _ and -. Leave it empty for a random ID." / "字母、数字、_ 和 -。不填则自动生成。";
     delete_namespace_effect: "Only the name and the description are removed. All services stay, as do the configurations, and clients go on as before." / "只删除名称和描述。服务和配置全部保留，客户端不受影响。";
 
     // Switches
     switches: "Switches" / "系统开关";
     switches_hint: "They take effect at once, on every server of the cluster, and survive a restart." / "立即对集群所有节点生效，重启后仍然保留。";
     switches_idle: "Switches without effect" / "不起作用的开关";
-    switches_idle_hint: "Tools of Nacos expect them in the API." / "仅为兼容 Nacos 工具而保留在 API 中。";
+    switches_idle_hint: "They only exist because tools for Nacos expect them in the API." / "仅为兼容 Nacos 工具而保留在 API 中。";
     meaning: "Meaning" / "含义";
     value: "Value" / "值";
     default_value: "Default" / "默认值";
@@ -482,20 +486,20 @@ words! {
     reset_effect: "All switches get their defaults." / "所有开关恢复默认值。";
     switch_health_check: "Instances become unhealthy and are removed when their heartbeats or checks fail." / "心跳或检查失败时，将实例标记为不健康并删除。";
     switch_push: "Clients can subscribe to changes. Without it they only poll." / "客户端可以订阅变更；关闭后只能轮询。";
-    switch_status: "What clients are told of this server: UP, DOWN, READ_ONLY, WRITE_ONLY. Empty: its real state." / "告知客户端的服务器状态：UP、DOWN、READ_ONLY、WRITE_ONLY。留空为实际状态。";
+    switch_status: "The state that this server reports to clients: UP, DOWN, READ_ONLY or WRITE_ONLY. If empty, its real state." / "告知客户端的服务器状态：UP、DOWN、READ_ONLY、WRITE_ONLY。留空为实际状态。";
     switch_distro: "Each service belongs to one server of the cluster. Without it every server takes all writes itself." / "每个服务由集群中的一个节点负责；关闭后每个节点自行处理所有写入。";
-    switch_ephemeral: "An instance that doesn't say what it is needs heartbeats." / "未指明类型的实例默认为临时实例，需要心跳。";
-    switch_beat_interval: "Time between two heartbeats that clients are told, in ms." / "告知客户端的心跳间隔，毫秒。";
+    switch_ephemeral: "An instance is ephemeral unless its client says otherwise." / "未指明类型的实例默认为临时实例，需要心跳。";
+    switch_beat_interval: "How often clients should send a heartbeat, in ms." / "告知客户端的心跳间隔，毫秒。";
     switch_light_beat: "Clients may send heartbeats without the data of the instance." / "允许客户端发送不含实例数据的心跳。";
-    switch_push_cache: "Life of a subscription that isn't renewed, in ms; at least 10000." / "未续订的订阅有效期，毫秒，至少 10000。";
+    switch_push_cache: "How long a subscription lasts unless it is renewed, in ms; at least 10000." / "未续订的订阅有效期，毫秒，至少 10000。";
     switch_cache: "Time after which clients without a subscription ask again, in ms; at least 1000." / "未订阅的客户端再次查询的间隔，毫秒，至少 1000。";
-    switch_limited_urls: "Requests that are refused: beginning of the address and status, as in /nacos/v1/ns/service/list:429." / "拒绝的请求：地址前缀和状态码，例如 /nacos/v1/ns/service/list:429。";
-    switch_check_times: "Health checks in a row with the same result that change the state of an instance." / "连续多少次相同的检查结果会改变实例状态。";
+    switch_limited_urls: "Requests to refuse, each as the beginning of a path and a status, such as /nacos/v1/ns/service/list:429." / "拒绝的请求：地址前缀和状态码，例如 /nacos/v1/ns/service/list:429。";
+    switch_check_times: "How many health checks in a row must agree before the state of an instance changes." / "连续多少次相同的检查结果会改变实例状态。";
     switch_check_pause: "Pause between two health checks in ms, and how slowly it follows the response time." / "两次健康检查的间隔（毫秒），以及其随响应时间变化的平滑系数。";
     switch_white_list: "Services that are still checked while healthCheckEnabled is false." / "healthCheckEnabled 为 false 时仍然检查的服务。";
-    switch_push_version: "Clients from this version on are told of changes." / "从此版本起的客户端会收到变更推送。";
+    switch_push_version: "The oldest client version that gets pushes." / "从此版本起的客户端会收到变更推送。";
     log_levels: "Log levels" / "日志级别";
-    log_levels_hint: "Of this server, until its next start." / "仅对本服务器有效，直到下次启动。";
+    log_levels_hint: "They apply to this server, until it restarts." / "仅对本服务器有效，直到下次启动。";
     logger: "Logger" / "日志名称";
     log_targets: "Modules" / "模块";
     log_level: "Level" / "级别";

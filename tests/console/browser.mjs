@@ -52,9 +52,10 @@ export async function accessibilityFaults(tab) {
   );
 }
 
-/** The number of pixels by which the page is wider than the window. */
+/** The number of pixels that need sideways scrolling or are cut off: in the page, its menus, or a card or table. */
 export function overhang(tab) {
-  return tab.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
+  const hidden = (boxes) => Math.max(...boxes.map((box) => box.scrollWidth - box.clientWidth));
+  return tab.locator("html, .side, .tabs, .pick, .wide, .card:has(> table)").evaluateAll(hidden);
 }
 
 /** Checks that the open page is accessible and fits on a phone, in Chinese and dark, and then in English and light. */

@@ -76,7 +76,7 @@ test("an instance is taken offline, and put back by undo", async (t) => {
 
 test("all ticked instances at an address are taken offline in all services", async (t) => {
   const tab = await console.open(t, "services?q=10.0.4.2");
-  await tab.getByRole("checkbox", { name: "All of this page" }).check();
+  await tab.getByRole("checkbox", { name: "Select all on this page" }).check();
   await tab.locator("header").getByRole("button", { name: "Take offline" }).click();
   for (const service of ["order-service", "providers:com.acme.order.api.OrderWriteService:1.0.0:"]) {
     const listed = async () => (await console.server.instances(service)).some((one) => one.ip === "10.0.4.2");

@@ -110,7 +110,7 @@ test("a member that is dead or older is named", async (t) => {
   await becomes(() => subscribers(asked, "lonely"), { subscribers: [], count: 0, missingMembers: [other.address] });
   const tab = await open(t, "service?serviceName=lonely&part=subscribers");
   await tab.getByText(`${other.address} has not answered.`).waitFor();
-  await tab.getByText("The servers that have answered know of none.").waitFor();
+  await tab.getByText("None was found on the servers that have answered.").waitFor();
 
   const older = createServer(({ url }, answer) => {
     if (url.endsWith("/report")) answer.end('{"code":200,"data":"true"}');

@@ -31,10 +31,10 @@ test("the overview counts configurations, and the list finds them by name, group
   await becomes(() => names(tab), ["com.acme.order.api.OrderWriteService:1.0.0:.condition-router", "order-service.yaml"]);
   await tab.getByRole("searchbox", { name: "Group" }).fill("dub");
   await becomes(async () => (await names(tab)).length, 1);
-  await tab.getByLabel("Text contains").fill("欢迎");
+  await tab.getByLabel("Content contains").fill("欢迎");
   await tab.getByRole("link", { name: "Show all configurations" }).click();
   await tab.waitForURL(/configurations$/);
-  await tab.getByLabel("Text contains").fill("欢迎");
+  await tab.getByLabel("Content contains").fill("欢迎");
   await becomes(() => names(tab), ["order-service.yaml"]);
 });
 
@@ -104,7 +104,7 @@ test("ticked configurations are cloned and deleted, and a single one is cloned u
   const tab = await console.open(t, "configurations");
   for (const name of ["edge.toml", "logback.xml"]) await tick(tab, name);
   await button(tab, "Clone").click();
-  await tab.getByText("Ticked (2): edge.toml, logback.xml").waitFor();
+  await tab.getByText("Selected (2): edge.toml, logback.xml").waitFor();
   await tab.getByLabel("Target namespace").selectOption("staging");
   await confirm(tab, "Show the plan");
   await confirm(tab, "Apply");
@@ -133,7 +133,7 @@ test("archives of both forms are exported and imported into another namespace", 
   const tab = await console.open(t, "configurations");
   const download = async (opener, form) => {
     await button(tab, opener).click();
-    await tab.getByRole("dialog").getByLabel("Form of the archive").selectOption(form);
+    await tab.getByRole("dialog").getByLabel("Archive format").selectOption(form);
     const [file] = await Promise.all([tab.waitForEvent("download"), confirm(tab, "Export")]);
     return { name: file.suggestedFilename(), mimeType: "application/zip", buffer: await readFile(await file.path()) };
   };
@@ -156,18 +156,26 @@ test("archives of both forms are exported and imported into another namespace", 
   assert.equal(await api().read({ ...key, tenant: "dev" }), await api().read(key));
 });
 
+test("a row of the list leads to the editor and to the history", async (t) => {
+  for (const [name, shows] of [["Edit", "#draft .cm-line"], ["History", ".diff table"]]) {
+    const tab = await console.open(t, "configurations?dataId=order-service.yaml");
+    await tab.locator("#list").getByRole("link", { name, exact: true }).click();
+    await tab.locator(shows).first().waitFor();
+  }
+});
+
 test("the listeners show whether they have the newest text", async (t) => {
   await api().publish("heard", "one");
   const tab = await console.open(t, "configuration?dataId=heard&part=listeners");
   await tab.getByText("No client listens").waitFor();
   const [quick, slow] = ["quick", HOSTILE].map((app) => connectClient(t, console.server, app));
   for (const client of [quick, slow]) await client.listen("heard", md5("one"));
-  await tab.getByText("2 of 2 have the newest text").waitFor();
+  await tab.getByText("2 of 2 are up to date").waitFor();
   await api().publish("heard", "two");
   await quick.listen("heard", md5("two"));
-  await tab.getByText("1 of 2 have the newest text").waitFor();
-  await tab.getByRole("row", { name: HOSTILE }).getByText("has another text").waitFor();
-  await tab.getByRole("row", { name: "quick" }).getByText("has the newest text").waitFor();
+  await tab.getByText("1 of 2 are up to date").waitFor();
+  await tab.getByRole("row", { name: HOSTILE }).getByText("outdated").waitFor();
+  await tab.getByRole("row", { name: "quick" }).getByText("up to date").waitFor();
 });
 
 test("a reader sees texts of the own namespace and no buttons, and the history names the user", async (t) => {

@@ -12,12 +12,27 @@ const DEPLOY_PAUSE_MS = 3_000;
 /** Without this, instances that get no beats would expire after 30 s. */
 export const STAYS_WITHOUT_BEATS = { "preserved.ip.delete.timeout": "86400000" };
 
+const DUBBO_PORT = 20880;
+/** A provider of Dubbo 3 registers many pairs, and some values are long. */
+const DUBBO_METADATA = {
+  application: "order-provider",
+  deprecated: "false",
+  dubbo: "2.0.2",
+  "dubbo.endpoints": JSON.stringify([{ port: DUBBO_PORT, protocol: "dubbo" }]),
+  "dubbo.metadata-service.url-params": JSON.stringify({ connections: "1", version: "1.0.0", dubbo: "2.0.2", release: "3.2.16", side: "provider" }),
+  "dubbo.metadata.revision": "5d2f0c8e7b1a49e6a3c4d9f8e0b7a612",
+  interface: "com.acme.order.api.OrderWriteService",
+  methods: "cancelOrder,createOrder,confirmDelivery,refundOrder,splitOrder,updateAddress",
+  release: "3.2.16",
+  side: "provider",
+};
+
 /**
  * `healthy`, `unhealthy` and `offline` are numbers of instances, spread over `clusters`. Addresses are 10.0.NET.1 and so on.
  * nacre never connects to them, because instances that beat are not checked.
  */
 const SERVICES = [
-  { name: "providers:com.acme.stock.api.StockQueryService:2.1.0:", net: 1, port: 20880, unhealthy: 4 },
+  { name: "providers:com.acme.stock.api.StockQueryService:2.1.0:", net: 1, port: DUBBO_PORT, unhealthy: 4 },
   { name: "inventory", net: 2, port: 9001, healthy: 5, unhealthy: 4, clusters: ["DEFAULT", "canary"] },
   {
     name: "payment-gateway",
@@ -30,7 +45,7 @@ const SERVICES = [
     clusters: ["DEFAULT", "canary"],
   },
   { name: "order-service", net: 4, healthy: 18, clusters: ["hangzhou", "shanghai"] },
-  { name: "providers:com.acme.order.api.OrderWriteService:1.0.0:", net: 4, port: 20880, healthy: 18 },
+  { name: "providers:com.acme.order.api.OrderWriteService:1.0.0:", net: 4, port: DUBBO_PORT, healthy: 18 },
   { name: "search-api", net: 5, port: 7100, healthy: 12, clusters: ["hangzhou", "shanghai"] },
   { name: "api-edge", net: 6, port: 443, healthy: 24, clusters: ["beijing", "hangzhou", "shanghai"] },
   { name: "auth-center", net: 7, healthy: 6 },
@@ -94,6 +109,7 @@ function instancesOf({ net, port = 8080, healthy = 0, unhealthy = 0, offline = 0
       zone: n % 2 ? "hz-b" : "hz-g",
       "preserved.register.source": "SPRING_CLOUD",
     };
+    if (port === DUBBO_PORT) Object.assign(metadata, DUBBO_METADATA);
     if (n === 0) metadata.note = HOSTILE;
     instances.push({
       ip: `10.0.${net}.${n + 1}`,

@@ -47,7 +47,7 @@ test("a new configuration gets its format from its name, and is shown after it i
   await tab.getByLabel("Data ID").fill("shop.yml");
   assert.equal(await tab.getByLabel("Format").inputValue(), "yaml");
   await review(tab);
-  await tab.getByText("A text must not be blank.").waitFor();
+  await tab.getByText("The content must not be blank.").waitFor();
   await textOf(tab).pressSequentially("gs: /?\nport: 80"); // These keys are shortcuts outside of the editor.
   await review(tab);
   await becomes(() => changedLines(tab), ["+gs: /?", "+port: 80"]);
@@ -66,7 +66,7 @@ test("opening and saving changes no byte and no detail", async (t) => {
     const tab = await edit(t, { dataId: `exact-${n}`, ...details }, text);
     const before = await api().details(`exact-${n}`);
     await review(tab);
-    await tab.getByText("The texts are the same.").waitFor();
+    await tab.getByText("There is no difference.").waitFor();
     await publish(tab);
     assert.equal(await api().read(`exact-${n}`), text);
     assert.deepEqual({ ...(await api().details(`exact-${n}`)), modifyTime: 0 }, { ...before, modifyTime: 0 });
@@ -119,7 +119,7 @@ test("a text of 8 MiB is checked, and can be edited up to the limit", async (t) 
   await tab.getByText("YAML, line 2, column 1: The key occurs twice.").waitFor();
   await press(tab, "x", "y");
   await review(tab);
-  await tab.getByText("A text may have at most 8 MiB.").first().waitFor();
+  await tab.getByText("The content may have at most 8 MiB.").first().waitFor();
   await textOf(tab).press("Backspace");
   await review(tab);
   await tab.getByText("Lines added: 1, removed: 1").waitFor();
@@ -178,7 +178,7 @@ test("a beta text is published for some addresses, ended, and published for all"
   const tab = await edit(t, "trial", "old");
   const publishBeta = async (text) => {
     await publishFor(tab, text, "Clients at addresses (beta)", /^Addresses/, "127.0.0.1, 10.0.0.9");
-    await publish(tab, "Publish as variant");
+    await publish(tab, "Publish as gray release");
     await becomes(() => changedLines(tab), ["−old", `+${text}`]);
     assert.deepEqual([await api().read("trial"), (await api().details("trial")).content], [text, "old"]);
   };
@@ -210,7 +210,7 @@ test("a rule shows whom it would reach, and one click promotes its variant", asy
   await tab.getByText("It would reach 0 of 1 listener.").waitFor();
   await rule.fill("zone=a||ClientIp=127.0.0.1");
   await tab.getByText("It would reach 1 of 1 listener: 127.0.0.1 (web-shop)").waitFor();
-  await publish(tab, "Publish as variant");
+  await publish(tab, "Publish as gray release");
   await tab.locator("#variants").getByText("1 of 1").waitFor();
   await tab.getByRole("button", { name: "Promote" }).click();
   await tab.locator("#current").waitFor();
@@ -225,10 +225,10 @@ test("a variant is not replaced unseen", async (t) => {
   const tab = await edit(t, "taken", "old");
   await api().publish({ dataId: "taken", grayName: "canary", grayRuleExp: "ClientIp=127.0.0.1" }, "theirs");
   await publishFor(tab, "mine", "Clients with labels", /^Rule/, "team=b");
-  await tab.getByRole("button", { name: "Publish as variant" }).click();
-  await tab.getByText("This would replace the variant canary").waitFor();
+  await tab.getByRole("button", { name: "Publish as gray release" }).click();
+  await tab.getByText("This would replace the gray release canary").waitFor();
   assert.equal(await api().read("taken"), "theirs");
-  await publish(tab, "Publish as variant");
+  await publish(tab, "Publish as gray release");
   assert.equal(await api().read("taken"), "old");
 });
 

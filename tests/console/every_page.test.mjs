@@ -20,6 +20,7 @@ for (const { name, address, shows = "main" } of PAGES) {
         await tab.emulateMedia({ colorScheme });
         assert.deepEqual(await accessibilityFaults(tab), [], colorScheme);
       }
+      assert.equal(await overhang(tab), 0, "pixels that need sideways scrolling on a laptop");
       await tab.setViewportSize(NARROW);
       assert.equal(await overhang(tab), 0, "pixels that need sideways scrolling");
     });

@@ -38,7 +38,7 @@ test("a suspect is one click from its diff and its rollback", async (t) => {
   assert.match(await tab.locator("#attention tr").textContent(), /payment reduced.*Only 1 of 2 instances.*payment\.yaml published/);
   await tab.locator("#attention").getByRole("link", { name: "payment.yaml" }).click();
   await tab.locator("#compared").getByText("pool: 10").waitFor();
-  await tab.getByRole("button", { name: "Return to the earlier text" }).click();
+  await tab.getByRole("button", { name: "Restore the earlier version" }).click();
   await tab.locator("dialog#rollback").getByRole("button", { name: "Roll back" }).click();
   await becomes(() => server.call("GET", "cs/configs", key), "pool: 10");
 });

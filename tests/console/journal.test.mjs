@@ -53,7 +53,7 @@ test("a timeline has a bar for each instance, and a click shows the list of that
   const tab = await console.open(t, "service?serviceName=past&part=timeline", { root: server.url });
   const bars = tab.locator(".timeline .bar");
   assert.deepEqual(await tab.locator(".timeline > code").allTextContents(), [`${HOSTILE}:80`, "10.0.0.1:80", "10.0.0.2:80"]);
-  assert.deepEqual(await bars.evaluateAll((all) => all.map((bar) => bar.ariaLabel)), ["healthy", "drained", "gone"]);
+  assert.deepEqual(await bars.evaluateAll((all) => all.map((bar) => bar.ariaLabel)), ["healthy", "taken offline", "gone"]);
   assert.equal(await bars.first().locator("rect.gap").count(), 1);
   assert.deepEqual(await Promise.all(["start", "published"].map((mark) => tab.locator(`circle.${mark}`).count())), [2, 1]);
 
@@ -78,7 +78,7 @@ test("an outage stands first with its cause and its subscribers, until it is dis
   const tab = await console.open(t, "", { root: server.url });
   const row = tab.locator("#attention tr").first();
   await row.getByText("outage", { exact: true }).waitFor();
-  assert.match(await row.textContent(), /payment.*No usable instance since.*10\.0\.0\.1:80, its client was silent.*waiting: 1 · shop/);
+  assert.match(await row.textContent(), /payment.*No usable instance since.*10\.0\.0\.1:80, its client stopped responding.*waiting: 1 · shop/);
   await row.getByRole("button", { name: "Dismiss" }).click();
   await tab.locator("#events li", { hasText: "dismissed" }).waitFor();
   await tab.locator("#attention .mark", { hasText: "outage" }).waitFor({ state: "hidden" });

@@ -34,7 +34,11 @@ test("a namespace is made, renamed and deleted", async (t) => {
   }
   assert.equal((await names()).qa, "Tests");
 
+  await console.server.call("POST", "cs/configs", { tenant: "qa", dataId: "a", group: "G", content: "1" });
+  await becomes(() => rowOf(tab, "qa").locator("td.num").last().textContent(), "1");
   await rowOf(tab, "qa").getByRole("button", { name: "Delete" }).click();
+  assert.equal(await dialog.locator("output[name=configurations]").textContent(), "1");
+  await console.server.call("DELETE", "cs/configs", { tenant: "qa", dataId: "a", group: "G" });
   await dialog.getByText("All services stay").waitFor();
   await dialog.getByRole("button", { name: "Delete" }).click();
   await rowOf(tab, "qa").waitFor({ state: "detached" });
@@ -49,7 +53,7 @@ test("an id is checked while it is typed", async (t) => {
   await dialog.getByLabel("ID").fill("a b");
   await dialog.getByRole("alert").getByText("only letters, digits, _ and -").waitFor();
   await dialog.getByLabel("ID").fill("dev");
-  await dialog.getByRole("alert").getByText("This id is taken.").waitFor();
+  await dialog.getByRole("alert").getByText("This ID is taken.").waitFor();
   await dialog.getByRole("button", { name: "Create" }).click();
   assert.equal(await dialog.isVisible(), true, "it is not sent");
   await dialog.getByLabel("ID").fill("dev2");
@@ -62,7 +66,7 @@ test("a namespace that only clients know is listed, and can be named; its servic
   const tab = await console.open(t, "namespaces");
   const dialog = tab.getByRole("dialog");
   await rowOf(tab, "team-7").getByText("no name").waitFor();
-  await rowOf(tab, "team-7").getByRole("button", { name: "Name it" }).click();
+  await rowOf(tab, "team-7").getByRole("button", { name: "Add a name" }).click();
   await dialog.getByLabel("Name").fill("Team seven");
   await dialog.getByRole("button", { name: "Save" }).click();
   await rowOf(tab, "team-7").getByRole("link", { name: "Team seven" }).waitFor();

@@ -7,6 +7,7 @@ export const PAGES = [
   { name: "services", address: "services" },
   { name: "address", address: "services?q=10.0.4.1" },
   { name: "service", address: "service?serviceName=payment-gateway&groupName=PAY" },
+  { name: "dubbo", address: "service?serviceName=providers:com.acme.order.api.OrderWriteService:1.0.0:" },
   { name: "subscribers", address: "service?serviceName=payment-gateway&groupName=PAY&part=subscribers" },
   { name: "settings", address: "service?serviceName=payment-gateway&groupName=PAY&part=settings" },
   { name: "timeline", address: "service?serviceName=payment-gateway&groupName=PAY&part=timeline" },

@@ -17,7 +17,7 @@ async function choose(tab, texts, group = "DEFAULT_GROUP") {
   const files = Object.entries(texts).map(([name, text]) => ({ name, mimeType: "text/plain", buffer: Buffer.from(text) }));
   await button(tab, "Import").click();
   await tab.locator("[type=file]").setInputFiles(files);
-  await tab.getByLabel("Group for loose files").fill(group);
+  await tab.getByLabel("Group for single files").fill(group);
   await button(tab, "Show the plan").click();
 }
 
@@ -31,9 +31,9 @@ test("loose files are planned, planned again after a conflict, applied and undon
   await becomes(() => changedLines(tab), ["−v: 1", "+v: 2", `+${HOSTILE}`]);
   assert.deepEqual(await accessibilityFaults(tab), []);
   assert.equal(await tab.locator("#plan").evaluate((dialog) => dialog.scrollWidth - dialog.clientWidth), 0);
-  await tab.getByLabel("Leave existing ones alone").check();
+  await tab.getByLabel("Skip those that exist").check();
   await becomes(() => changedLines(tab), [`+${HOSTILE}`]);
-  await tab.getByLabel("Leave existing ones alone").uncheck();
+  await tab.getByLabel("Skip those that exist").uncheck();
   await becomes(async () => (await totals(tab))[0], "Changed: 1");
 
   await api().publish(key("a.yaml"), "v: 3\n");

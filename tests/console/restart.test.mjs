@@ -32,7 +32,7 @@ test("after a kill the page about it has the figures of the API, and nobody regi
   const report = JSON.parse(await console.server.call("GET", "ns/operator/restore"));
   const tab = await console.open(t, "restart");
   assert.match(await headline(tab), /^Back after .+, with nothing lost$/);
-  await tab.getByText(`${report.rows} rows restored and verified`).waitFor();
+  await tab.getByText(`${report.rows} records restored and verified`).waitFor();
   // All clients send beats every 5 s, except those that never sent any.
   const beating = tab.locator("#since .share");
   await becomes(async () => Number((await beating.textContent()).split(" / ")[0]) > 100, true);
@@ -69,7 +69,7 @@ test("a damaged store is not called whole", async (t) => {
   const report = JSON.parse(await server.call("GET", "ns/operator/restore"));
   assert.ok(report.skipped_rows > 0);
   const tab = await console.open(t, "restart", { root: server.url });
-  assert.match(await headline(tab), new RegExp(`^Back after .+, but ${report.skipped_rows} rows were damaged$`));
+  assert.match(await headline(tab), new RegExp(`^Back after .+, but ${report.skipped_rows} records were damaged$`));
   await tab.getByText(`nacre store verify ${report.moved_aside}`).waitFor();
 });
 

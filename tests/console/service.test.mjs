@@ -51,6 +51,24 @@ test("a page of a protected service says how many instances clients get", async 
   await tab.getByText(`Clients receive all ${length} that are online`).waitFor();
 });
 
+test("a service without a healthy instance says why clients get the others", async (t) => {
+  const tab = await console.open(t, "service?serviceName=providers:com.acme.stock.api.StockQueryService:2.1.0:");
+  assert.match(await tab.locator("#protected").textContent(), /no instance is healthy.*instead of an empty list/);
+});
+
+test("a row shows its kind and the telling metadata whole, and leads to the rest", async (t) => {
+  const tab = await console.open(t, "service?serviceName=providers:com.acme.order.api.OrderWriteService:1.0.0:");
+  const row = tab.getByRole("row", { name: "10.0.4.2:20880" });
+  await row.getByText("ephemeral").waitFor();
+  const pairs = row.locator(".tags code");
+  assert.deepEqual((await pairs.allTextContents()).slice(0, 2), ["version=2.14.0", "zone=hz-b"]);
+  assert.ok(await pairs.evaluateAll((all) => all.every((pair) => pair.scrollWidth <= pair.clientWidth)), "a pair is cut off");
+  await row.getByRole("link", { name: "9 more" }).click();
+  await tab.locator("#metadata").getByText("cancelOrder,createOrder").waitFor();
+  await tab.goto(`${console.server.url}service?serviceName=legacy-erp`);
+  await tab.getByText("persistent", { exact: true }).first().waitFor();
+});
+
 test("a ticked and focused row stays so while others change", async (t) => {
   const tab = await console.open(t, address());
   const box = tab.getByRole("checkbox", { name: "10.0.3.7:8080" });

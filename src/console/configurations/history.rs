@@ -116,13 +116,13 @@ fn row(view: &View, stored: &Stored, step: &Step<'_>, chosen: [Option<u64>; 2]) 
     let (words, own, number) = (view.words, words::of(view), step.number.to_string());
     let [from, to] = chosen.map(|number| number.map(|number| number.to_string()).unwrap_or_default());
     let link = |from: &str, to: &str| view.here(&[("from", from), ("to", to)]) + "#compared";
-    let pick = |label: &str, is_chosen: bool, from: &str, to: &str| {
-        html! { td.tick { a.dot href=(link(from, to)) aria-label=(label) title=(label) aria-current=[is_chosen.then_some("true")] {} } }
+    let pick = |[column, label]: [&str; 2], is_chosen: bool, from: &str, to: &str| {
+        html! { td.tick data-label=(column) { a.dot href=(link(from, to)) aria-label=(label) title=(label) aria-current=[is_chosen.then_some("true")] {} } }
     };
     html! {
         tr id={ "change-" (number) } {
-            (pick(own.compare_from, from == number, &number, &to))
-            (pick(own.compare_to, to == number, &from, &number))
+            (pick([own.from, own.compare_from], from == number, &number, &to))
+            (pick([own.to, own.compare_to], to == number, &from, &number))
             td.when { a href=(link("", &number)) title=(own.show_changes) { (name(view, Some(step))) } }
             td.when {
                 @match step.change {

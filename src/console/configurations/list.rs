@@ -6,7 +6,7 @@ use super::{author, change_sets, compare, found, href, refusal, stored, transfer
 use crate::api;
 use crate::api::configurations::search::Found;
 use crate::console::Content;
-use crate::console::table::{Sorting, filters, paginate, search_field, table};
+use crate::console::table::{Sorting, actions_head, filters, paginate, search_field, table};
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, PLUS, Severity, badge, element_id, icon, number, size, time};
 use crate::console::words::fill;
@@ -127,7 +127,7 @@ fn rows_table(view: &View, sorting: &Sorting, rows: &[Found]) -> Markup {
     let heads = html! {
         th.tick { input type="checkbox" data-switches="all" aria-label=(words.select_all); }
         (head("name", own.data_id, "")) (head("group", words.group, "")) th { (own.kind) } th { (words.application) }
-        (head("size", own.size, "num")) (head("published", own.published, "")) th { (own.published_by) }
+        (head("size", own.size, "num")) (head("published", own.published, "")) (actions_head(words))
     };
     table(heads, html! { @for (key, configuration) in rows { (row(view, key, configuration)) } })
 }
@@ -140,7 +140,7 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
                 input type="checkbox" name="each" value=(key.id()) data-name=(key.data_id())
                     aria-label=(fill(own.select, &[&key.data_id()]));
             }
-            td.long {
+            td.long.name {
                 a href=(href(view, "configuration", key, &[])) { (key.data_id()) }
                 @for name in api::configurations::variants::names(&view.app, key) { " " (badge(Severity::Warn, &name)) }
                 @for tag in split_tags(content.detail(detail::TAGS).unwrap_or_default()) { " " (badge(Severity::Idle, tag)) }
@@ -148,10 +148,13 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
             }
             td { small { (key.group()) } }
             td { (badge(Severity::Idle, content.kind.name())) }
-            td.when { (content.detail(detail::APP).unwrap_or(view.words.unknown)) }
+            td data-label=(view.words.application) { (content.detail(detail::APP).unwrap_or(view.words.unknown)) }
             td.num { (size(content.text.size() as u64)) }
-            td.when.soft { (time(modified.time_ms(), DATE_AND_TIME)) }
-            td.when.soft { (author(modified)) }
+            td.when.soft { (time(modified.time_ms(), DATE_AND_TIME)) " " small title=(own.published_by) { (author(modified)) } }
+            td.act {
+                @if stored::may_write(view, key) { a.button.small href=(href(view, "editor", key, &[])) { (view.words.edit) } " " }
+                a.button.small href=(href(view, "configuration", key, &[("part", "history")])) { (own.history) }
+            }
         }
     }
 }

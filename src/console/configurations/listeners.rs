@@ -48,8 +48,8 @@ pub(super) fn draw(view: &View, _: &Stored) -> Markup {
                 td.state { (state(view, one)) }
                 td.long { (or_dash(&one.app)) @for (name, value) in one.labels.iter().filter(|(name, _)| !IMPLIED_LABELS.contains(name)) { small { (name) "=" (value) } } }
                 td.long { (or_dash(&one.agent)) }
-                td.mono.soft { (or_dash(&one.md5)) }
-                @if has_members { td.mono { (member) } }
+                td.mono.soft data-label="MD5" { (or_dash(&one.md5)) }
+                @if has_members { td.mono data-label=(words.connected_to) { (member) } }
             }
         }
     };

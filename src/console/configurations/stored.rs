@@ -83,6 +83,10 @@ pub(super) fn deleted(view: &View, fits: impl Fn(&Key) -> bool) -> Vec<Key> {
     browse::removed(&view.app, admitted, &view.namespace).filter(fits).take(MAX_DELETED).collect()
 }
 
+pub(super) fn may_write(view: &View, key: &Key) -> bool {
+    view.admitted().is_ok_and(|admitted| configurations::may(&view.app, admitted, Action::Write, key))
+}
+
 pub(super) fn may_write_in(view: &View, namespace: &str) -> bool {
     view.admitted().is_ok_and(|admitted| browse::may_write_in(&view.app, admitted, namespace))
 }

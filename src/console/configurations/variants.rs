@@ -69,7 +69,7 @@ fn row(view: &View, stored: &Stored, variant: &Configuration) -> Markup {
         tr {
             td.long { (link(view, stored, variant)) }
             td.long { @if let Some(rule) = variant.content.rule() { (audience(view, rule)) } }
-            td.state { (readers(view, variant)) }
+            td.state data-label=(own.listeners) { (readers(view, variant)) }
             td.when { (time(variant.modified.time_ms(), DATE_AND_TIME)) small { (author(&variant.modified)) } }
             td.act { @if stored.may_write { div.row {
                 a.button.small href=(href(view, "editor", key, &[("start", name(variant))])) { (view.words.edit) }

@@ -15,7 +15,7 @@ words! {
     end_doubt: "Confirm that nothing is missing" / "确认没有缺失的配置";
     end_doubt_effect: "From now on, clients hear “not found” for every configuration that isn't here, and delete their copies of it. Publish or import the missing ones first." / "此后，客户端查询此处没有的配置时会得到“不存在”，并删除本地副本。请先发布或导入缺失的配置。";
     confirm: "Confirm" / "确认";
-    needs_script: "Texts can only be shown with JavaScript." / "显示配置内容需要 JavaScript。";
+    needs_script: "The content can only be shown with JavaScript." / "显示配置内容需要 JavaScript。";
 
     // The overview
     tile: "Configurations" / "配置数";
@@ -24,37 +24,37 @@ words! {
 
     // The search
     found: "Configurations with this name" / "名称匹配的配置";
-    found_here: "All {} of this namespace" / "此命名空间中的全部 {} 个";
+    found_here: "Show all {} in this namespace" / "此命名空间中的全部 {} 个";
     more: "and {} more" / "还有 {} 个";
 
     // The list
     list: "List" / "列表";
-    count_in: "{} in the namespace {}" / "命名空间 {1} 中共 {0} 个";
+    count_in: "{} {configuration|configurations} in the namespace {}" / "命名空间 {1} 中共 {0} 个";
     data_id: "Data ID" / "Data ID";
     data_id_contains: "Data ID contains" / "Data ID 包含";
-    text_contains: "Text contains" / "配置内容包含";
+    text_contains: "Content contains" / "配置内容包含";
     kind: "Format" / "配置格式";
     size: "Size" / "大小";
     published: "Published" / "发布时间";
     published_by: "By" / "操作人";
     tags: "Tags" / "标签";
     select: "Select {}" / "选择 {}";
-    none_yet: "This namespace has no configurations yet. Create one, or import a ZIP, an SQL dump or loose files." / "此命名空间还没有配置。可以新建配置，或导入压缩包、SQL 转储或配置文件。";
+    none_yet: "This namespace has no configurations yet. Create one, or import a ZIP, an SQL dump or single files." / "此命名空间还没有配置。可以新建配置，或导入压缩包、SQL 转储或配置文件。";
     no_match: "No configuration matches these filters." / "没有符合条件的配置。";
     show_all: "Show all configurations" / "查看全部配置";
     recently_deleted: "Deleted, but still in the history:" / "已删除，但仍有历史版本：";
     new: "New configuration" / "新建配置";
-    ticked: "With the ticked ones:" / "对所选配置：";
+    ticked: "Selected:" / "对所选配置：";
 
     // Import, export, clone and delete
     import: "Import" / "导入";
     import_title: "Import into {}" / "导入到 {}";
     files: "Files" / "文件";
-    files_hint: "An export of nacre or Nacos as a ZIP, an SQL dump, or several loose files." / "nacre 或 Nacos 导出的 ZIP 压缩包、SQL 转储文件，或多个单独的配置文件。";
-    loose_group: "Group for loose files" / "单独文件所属的分组";
+    files_hint: "An export of nacre or Nacos as a ZIP, an SQL dump, or several single files." / "nacre 或 Nacos 导出的 ZIP 压缩包、SQL 转储文件，或多个单独的配置文件。";
+    loose_group: "Group for single files" / "单独文件所属的分组";
     dump_keeps_namespaces: "The configurations of an SQL dump keep their own namespaces." / "SQL 转储中的配置会保留各自的命名空间。";
     show_plan: "Show the plan" / "预览变更";
-    keep_existing: "Leave existing ones alone" / "跳过已存在的配置";
+    keep_existing: "Skip those that exist" / "跳过已存在的配置";
     force: "Also undo those that were changed again later" / "同时撤销之后又被修改过的配置";
     message_optional: "Message (optional)" / "变更说明（可选）";
     apply: "Apply" / "应用";
@@ -62,10 +62,10 @@ words! {
     export_all: "Export all" / "全部导出";
     export_all_title: "Export all of {}" / "导出 {} 的全部配置";
     export_title: "Export configurations" / "导出配置";
-    archive_form: "Form of the archive" / "压缩包格式";
+    archive_form: "Archive format" / "压缩包格式";
     new_form: "New, with formats and descriptions" / "新版，包含配置格式和描述";
     old_form: "Old, for every version of Nacos" / "旧版，适用于所有 Nacos 版本";
-    export_hint: "The archive is not encrypted. It contains neither history nor variants." / "压缩包未加密，不包含历史版本和灰度版本。";
+    export_hint: "The archive is not encrypted. It contains neither history nor gray releases." / "压缩包未加密，不包含历史版本和灰度版本。";
     clone: "Clone" / "克隆";
     clone_title: "Clone configurations" / "克隆配置";
     clone_one: "Clone {}" / "克隆 {}";
@@ -74,7 +74,7 @@ words! {
     target: "Target namespace" / "目标命名空间";
     delete_title: "Delete configurations" / "删除配置";
     delete_one: "Delete {}" / "删除 {}";
-    delete_effect: "Listening clients are told that the text is gone. The history stays, so a rollback can bring it back." / "监听的客户端会收到配置已删除的通知。历史版本会保留，可以通过回滚恢复。";
+    delete_effect: "Listening clients are notified of the deletion. The history stays, so a rollback can bring the content back." / "监听的客户端会收到配置已删除的通知。历史版本会保留，可以通过回滚恢复。";
 
     // Two namespaces
     compare: "Compare" / "命名空间比较";
@@ -104,11 +104,11 @@ words! {
     undone_by: "undone by #{}" / "已被 #{} 撤销";
 
     // One configuration
-    text: "Text" / "配置内容";
+    text: "Content" / "配置内容";
     no_such: "No such configuration" / "配置不存在";
     no_such_hint: "It has never been published in this namespace, or its history has ended." / "此命名空间中从未发布过该配置，或其历史版本已过期。";
     unavailable: "The configurations can't be read now" / "暂时无法读取配置";
-    is_deleted: "There is no text for all clients. It was deleted, or has never been published." / "当前没有正式发布的内容：配置已被删除，或从未发布。";
+    is_deleted: "This configuration has no current version. It was deleted, or has only been published as a gray release." / "当前没有正式发布的内容：配置已被删除，或从未发布。";
     origin: "{}, {} ago" / "{}，{}前";
 
     // History
@@ -116,7 +116,7 @@ words! {
     no_history: "The history has no entries." / "没有历史版本。";
     time: "Time" / "时间";
     change: "Change" / "操作类型";
-    earlier: "earlier text" / "更早的版本";
+    earlier: "earlier version" / "更早的版本";
     is_current: "current" / "当前版本";
     differences: "Differences" / "内容比较";
     from: "From" / "从";
@@ -124,37 +124,37 @@ words! {
     compare_from: "Compare from this version" / "从此版本开始比较";
     compare_to: "Compare up to this version" / "比较到此版本";
     deleted: "deleted" / "已删除";
-    nothing: "no text" / "无内容";
+    nothing: "no content" / "无内容";
     show_changes: "Show this change" / "查看此次变更";
-    restore_earlier: "Return to the earlier text …" / "恢复到较早的版本…";
+    restore_earlier: "Restore the earlier version …" / "恢复到较早的版本…";
     roll_back_more: "Roll back …" / "回滚……";
     roll_back: "Roll back" / "回滚";
     roll_back_one: "Roll back {}" / "回滚 {}";
-    roll_back_effect: "The chosen version is published again, as a new entry of the history. A variant stays a variant. It differs from the text for all:" / "所选版本将重新发布，并产生一条新的历史记录。灰度版本仍为灰度版本。与正式内容的差异：";
+    roll_back_effect: "The chosen version is published again, as a new entry in the history. A gray release returns as a gray release. Compared with the current version:" / "所选版本将重新发布，并产生一条新的历史记录。灰度版本仍为灰度版本。与正式内容的差异：";
 
     // Listeners
     listeners: "Listeners" / "监听查询";
-    up_to_date: "{} of {} have the newest text" / "{} / {} 个已获得最新内容";
-    has_newest: "has the newest text" / "已是最新内容";
-    has_variant: "has the variant {}" / "已是灰度版本 {}";
-    has_other: "has another text" / "内容不是最新";
-    has_none: "has no text" / "尚无内容";
+    up_to_date: "{} of {} are up to date" / "{} / {} 个已获得最新内容";
+    has_newest: "up to date" / "已是最新内容";
+    has_variant: "has the gray release {}" / "已是灰度版本 {}";
+    has_other: "outdated" / "内容不是最新";
+    has_none: "has no content yet" / "尚无内容";
     no_listeners: "No client listens to this configuration." / "没有客户端监听此配置。";
 
     // Variants
-    variants: "Variants" / "灰度版本";
-    variant: "Variant" / "灰度版本";
-    variants_running: "Some clients get a variant instead:" / "部分客户端获得的是灰度版本：";
-    variant_differences: "How {} differs from the text for all" / "{} 与正式内容的差异";
-    variant_text: "Text of {}" / "{} 的内容";
-    variant_effects: "A client gets the first variant whose rule it matches. Promoting one makes it the text for all, and the other variants keep their clients. The history keeps every text." / "客户端获得第一个与其匹配的灰度版本。转为正式后，其他灰度版本仍然有效。所有内容都保留在历史版本中。";
-    variant_name: "Name of the variant" / "灰度版本名称";
+    variants: "Gray releases" / "灰度版本";
+    variant: "Gray release" / "灰度版本";
+    variants_running: "Some clients get a gray release instead:" / "部分客户端获得的是灰度版本：";
+    variant_differences: "How {} differs from the current version" / "{} 与正式内容的差异";
+    variant_text: "Content of {}" / "{} 的内容";
+    variant_effects: "A client gets the first gray release whose rule it matches. Promote makes one the current version, and the other gray releases keep their clients. The history keeps every version." / "客户端获得第一个与其匹配的灰度版本。转为正式后，其他灰度版本仍然有效。所有内容都保留在历史版本中。";
+    variant_name: "Name of the gray release" / "灰度版本名称";
     audience: "Who gets it" / "灰度范围";
     reaches_nobody: "no listener" / "无监听者";
     promote: "Promote" / "转为正式";
-    end_variant: "End" / "停止";
+    end_variant: "Stop" / "停止";
     publish_for: "Publish for" / "发布范围";
-    promotion_hint: "Another choice, tag or name ends the variant that you are editing." / "更改发布范围、Tag 或名称即结束正在编辑的灰度版本。";
+    promotion_hint: "Another choice, tag or name stops the gray release that you are editing." / "更改发布范围、Tag 或名称即结束正在编辑的灰度版本。";
     everybody: "All clients" / "所有客户端";
     by_labels: "Clients with labels" / "带指定标签的客户端";
     by_tag: "Clients with a tag" / "带指定 Tag 的客户端";
@@ -181,29 +181,29 @@ words! {
 
 /// The texts of the scripts `texts.js` and `plan.js`: the name by which they ask, English and Chinese.
 const SCRIPT: &[[&str; 3]] = &[
-    ["text", "Text", "配置内容"],
-    ["notLoaded", "A text or a script could not be loaded from the server.", "无法从服务器加载内容或脚本。"],
+    ["text", "Content", "配置内容"],
+    ["notLoaded", "The content or a script could not be loaded from the server.", "无法从服务器加载内容或脚本。"],
     ["broken", "{}, line {}, column {}: {}", "{} 第 {} 行第 {} 列：{}"],
     ["showLine", "Show the line", "定位到该行"],
     ["notChecked", "The syntax was not checked.", "未检查语法。"],
-    ["notCompared", "The texts were not compared.", "未比较内容。"],
+    ["notCompared", "The versions were not compared.", "未比较内容。"],
     ["tooSlow", "It would take too long.", "耗时过长。"],
-    ["sameText", "The texts are the same.", "内容相同。"],
+    ["sameText", "There is no difference.", "内容相同。"],
     ["sideBySide", "Side by side", "并排对比"],
     ["sameLines", "Unchanged lines: {}", "{} 行未变更"],
     ["totals", "Lines added: {}, removed: {}", "新增 {} 行，删除 {} 行"],
     ["firstRows", "Only the first {} rows are shown.", "仅显示前 {} 行。"],
     ["noLineEnd", "no line end", "无换行符"],
-    ["blank", "A text must not be blank.", "配置内容不能为空。"],
-    ["tooLong", "A text may have at most 8 MiB.", "配置内容不能超过 8 MiB。"],
+    ["blank", "The content must not be blank.", "配置内容不能为空。"],
+    ["tooLong", "The content may have at most 8 MiB.", "配置内容不能超过 8 MiB。"],
     [
         "conflict",
-        "Somebody else has published meanwhile ({}). Your text is not published yet. Below is how it would change theirs.",
+        "Somebody else has published meanwhile ({}). Your version is not published yet. Below is how it would change theirs.",
         "其他人已在此期间发布（{}）。你的内容尚未发布，下面是它与对方内容的差异。",
     ],
     [
         "exists",
-        "This configuration exists already ({}). Below is how your text would change it.",
+        "This configuration exists already ({}). Below is how your version would change it.",
         "此配置已存在（{}）。下面是你的内容与现有内容的差异。",
     ],
     [
@@ -213,7 +213,7 @@ const SCRIPT: &[[&str; 3]] = &[
     ],
     [
         "variantConflict",
-        "This would replace the variant {} ({}). Your text is not published yet.",
+        "This would replace the gray release {} ({}). Your version is not published yet.",
         "这将替换灰度版本 {}（{}）。你的内容尚未发布。",
     ],
     [
@@ -222,13 +222,13 @@ const SCRIPT: &[[&str; 3]] = &[
         "其他人已在此期间发布，因此没有回滚。请关闭对话框查看新版本。",
     ],
     ["publish", "Publish", "发布"],
-    ["publishVariant", "Publish as variant", "灰度发布"],
-    ["noRule", "Say which clients get the variant.", "请指定灰度范围。"],
+    ["publishVariant", "Publish as gray release", "灰度发布"],
+    ["noRule", "Say which clients get the gray release.", "请指定灰度范围。"],
     ["reaches", "It would reach {} of {} {listener|listeners}: {}", "将影响 {} 个监听者（共 {} 个）：{}"],
     ["reachesNobody", "It would reach 0 of {} {listener|listeners}.", "不会影响现有的 {} 个监听者。"],
     ["reachIsPartial", "These members have not answered: {}", "以下节点未响应：{}"],
     ["replace", "Publish anyway", "仍然发布"],
-    ["ticked", "Ticked ({}): {}", "已选 {} 个：{}"],
+    ["ticked", "Selected ({}): {}", "已选 {} 个：{}"],
     ["planOf", "Plan: {}", "变更预览：{}"],
     ["cloneInto", "Clone into {}", "克隆到 {}"],
     ["undoOf", "Undo change set {}", "撤销变更集 {}"],

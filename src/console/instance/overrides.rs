@@ -17,7 +17,7 @@ pub(super) fn draw(view: &View, key: &InstanceKey, instance: &Instance) -> Marku
     let heads = html! { th { (words.overridden_field) } th { (words.operators_value) } th { (words.clients_value) } };
     let rows = html! {
         @for (field, set, registered) in &overridden {
-            tr { td.long { (name(words, field)) } td { (value(words, set)) } td { (value(words, registered)) } }
+            tr { td.long { (name(words, field)) } td data-label=(words.operators_value) { (value(words, set)) } td data-label=(words.clients_value) { (value(words, registered)) } }
         }
     };
     html! {

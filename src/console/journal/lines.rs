@@ -47,9 +47,15 @@ pub(super) fn cause(own: &Words, cause: Why) -> &'static str {
     }
 }
 
-fn action(own: &Words, entry: &Entry) -> Markup {
+/// Draws the action after its kind, as in "outage began". Instances are the usual kind, and need no word.
+fn event(own: &Words, entry: &Entry) -> Markup {
     let (severity, text) = verb(own, entry);
-    status(severity, text)
+    let kind = kind(own, entry.subject.kind);
+    match (entry.subject.kind, entry.action) {
+        (Kind::Instance, _) | (_, Action::Gap) => status(severity, text),
+        (Kind::Miss, _) => status(severity, kind),
+        _ => status(severity, &fill(own.event, &[&kind, &text])),
+    }
 }
 
 fn verb(own: &Words, entry: &Entry) -> (Severity, &'static str) {
@@ -139,7 +145,7 @@ pub(super) fn table(view: &View, entries: &[Entry]) -> Markup {
                 td.soft.whole { (time(entry.time_ms, DATE_AND_TIME)) }
                 td.whole { (kind(own, entry.subject.kind)) }
                 td.long title=[Some(&entry.subject.group).filter(|group| !group.is_empty())] { (name(view, entry)) }
-                td { (action(own, entry)) }
+                td { @let (severity, text) = verb(own, entry); (status(severity, text)) }
                 td.long {
                     @if let Some(instance) = &entry.instance { code { (instance) } " " }
                     small { (remark(view, entry)) } (destination(view, entry)) (suspects(view, &entry.hints.suspects))
@@ -170,9 +176,8 @@ pub(super) fn list(view: &View, entries: &[Entry], max_lines: usize) -> Markup {
                     // Newer entries can join the line, so it has the id of the oldest.
                     li id={ "e" (oldest.id) } {
                         (time(newest.time_ms, if is_recent { "%H:%M:%S" } else { "%m-%d" }))
-                        (action(own, newest))
+                        (event(own, newest))
                         span.place {
-                            @if newest.subject.kind != Kind::Instance { (kind(own, newest.subject.kind)) " " }
                             (name(view, newest))
                             @match (&newest.instance, group.len()) {
                                 (Some(instance), 1) => { " " code { (instance) } },

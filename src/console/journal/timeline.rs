@@ -206,8 +206,8 @@ fn list(view: &View, key: &ServiceKey, at_ms: Option<u64>) -> Result<Markup> {
             (true, true) => (Severity::Good, own.healthy),
         };
         html! { tr {
-            td { code { (with_port(&host.place.ip, host.place.port)) } } td { (host.place.cluster) } td { (status(severity, state)) }
-            td.num { (host.weight) }
+            td { code { (with_port(&host.place.ip, host.place.port)) } } td data-label=(own.cluster) { (host.place.cluster) } td { (status(severity, state)) }
+            td.num data-label=(own.weight) { (host.weight) }
             td.long { small { @for (name, value) in host.metadata.iter().flatten() { (format!("{name:.100}={value:.100}")) " " } } }
         } }
     };

@@ -102,7 +102,7 @@ async fn namespaces_and_subscribers_need_the_same_permissions_as_in_the_api() {
         assert_eq!(text.contains("payroll"), sees_all, "{text}");
         // The user `reader` has no permission for the namespaces `public` and `hr`, so both rows hide the numbers of
         // services, instances and configurations.
-        assert_eq!(text.matches("<td class=\"num\">–</td>").count(), if sees_all { 0 } else { 6 }, "{text}");
+        assert_eq!(text.matches("\">–</td>").count(), if sees_all { 0 } else { 6 }, "{text}");
         let service = "GET /nacos/service?namespaceId=dev&serviceName=sandbox&part=subscribers";
         let text = browser.send(service).await.text();
         assert_eq!(text.contains("part=subscribers"), sees_all, "{text}");

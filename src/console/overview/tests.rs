@@ -28,7 +28,7 @@ async fn an_empty_registry_shows_how_to_fill_it_at_this_address() {
     assert!(text.contains("spring.cloud.nacos.discovery.server-addr=x\n"), "{text}");
     run(&world, Command::Register(key("public", "a", 1), Instance::default()));
     let text = page(&world, "").await;
-    assert!(!text.contains("curl") && text.contains("All services are well."), "{text}");
+    assert!(!text.contains("curl") && text.contains("All services are healthy."), "{text}");
 }
 
 #[tokio::test]
@@ -37,5 +37,5 @@ async fn services_in_trouble_are_explained_and_linked_in_their_namespace() {
     run(&world, Command::Register(key("dev", "dead", 1), Instance { healthy: false, ..Instance::default() }));
     let text = page(&world, "").await;
     assert!(text.contains("href=\"service?namespaceId=dev&amp;serviceName=dead\""), "{text}");
-    assert!(text.contains("no healthy instance: clients of 1.x receive all of them"), "{text}");
+    assert!(text.contains("no healthy instance: Nacos 1.x clients get the unhealthy ones"), "{text}");
 }

@@ -31,7 +31,10 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         let value = points.last().map_or_else(|| words.unknown.to_owned(), |now| decimal(now.value));
         Tile { name, note, value, unit: words.per_second, points }
     };
-    let unknown_beats = fill(words.unknown_beats, &[&number(grown(|sample| sample.unknown_beats))]);
+    let unknown_beats = match grown(|sample| sample.unknown_beats) {
+        0 => String::new(),
+        count => fill(words.unknown_beats, &[&number(count)]),
+    };
     let delivered = delivered(view, grown(|sample| sample.pushes), grown(|sample| sample.lost_pushes));
     let slowest_us = sync_time(&samples, 0.99);
     let connections: Vec<Point> = console.history.connections.samples(span).iter().map(|point| **point).collect();

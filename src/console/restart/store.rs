@@ -49,7 +49,7 @@ fn facts(view: &View) -> Markup {
     html! {
         dl.facts {
             dt { (words.acknowledged) } dd { (acknowledged(words, settings.durability, settings.interval_ms)) }
-            dt { (words.rows) } dd { (number(rows)) " " small { (fill(words.of_size, &[&size(live_bytes)])) } }
+            dt { (words.rows) } dd { (fill(words.records_and_size, &[&number(rows), &size(live_bytes)])) }
             dt { (words.file) } dd { (size(load(&stats.file_bytes))) " " small { (fill(words.compacted_at, &[&size(limit)])) } }
             @if let Some(survey) = survey { (room(view, &survey)) }
             @if batches.count() > 0 {

@@ -27,7 +27,7 @@ fn every_start_has_its_headline() {
     let damaged = RestoreReport { damage: Some("a batch".into()), ..report() };
     assert_eq!(synced(damaged.clone()), "Back after 2.4 s, but the store was damaged");
     let lossy = RestoreReport { skipped_rows: 12, ..damaged };
-    assert_eq!(synced(lossy), "Back after 2.4 s, but 12 rows were damaged");
+    assert_eq!(synced(lossy), "Back after 2.4 s, but 12 records were damaged");
     let long = RestoreReport { unhealthy_until_beat: 3, ..report() };
     assert_eq!(synced(long), "Back after 2.4 s: instances wait for their clients");
     let incomplete = RestoreReport { complete_ms: Some(9_000), ..report() };

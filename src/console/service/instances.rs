@@ -17,18 +17,20 @@ use crate::console::widgets::{PLUS, Severity, badge, duration, element_id, icon,
 use crate::console::words::{Words, fill};
 use crate::console::{instance, online};
 use crate::model::pattern::Part;
-use crate::model::{HealthChecker, Instance, Metadata};
+use crate::model::{HealthChecker, Instance, InstanceKey, Metadata, ServiceKey};
 
 /// Metadata whose names begin with this prefix, such as `preserved.heart.beat.interval`, are instructions of the client
-/// to the server. The table only shows them in a tooltip.
+/// to the server.
 const RESERVED: &str = "preserved.";
+/// Parts of the names by which an operator tells the instances of a deploy apart.
+const TELLING: [&str; 5] = ["version", "zone", "tag", "gray", "canary"];
 /// The page shows up to this number of clusters as links beside each other. For more clusters, it shows a drop-down
 /// list.
 const MAX_CLUSTER_LINKS: usize = 12;
-/// Number of metadata pairs that a row shows.
+/// Number of metadata pairs that a row shows. The page of the instance has all.
 const SHOWN_PAIRS: usize = 4;
 /// Longer names and values of metadata are cut after this number of characters.
-const SHOWN_CHARS: usize = 300;
+const SHOWN_CHARS: usize = 60;
 
 /// An instance in the table. The [`Slot`] is its place in the registry and contains its address, which never changes.
 /// The `Instance` contains all other properties, as they were when the page was drawn.
@@ -126,16 +128,21 @@ fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Mark
     };
     let toggle = online::Toggle::new(service.key(), slot, instance);
     let check_title = if slot.is_ephemeral() { view.words.last_beat } else { view.words.checker };
+    let sign_of_life = match last_beat_or_check(view, service, slot) {
+        check if !slot.is_ephemeral() => check,
+        time if time == view.words.unknown => String::new(),
+        time => fill(view.words.heard_ago, &[&time]),
+    };
     let (port, is_ephemeral) = (slot.port().to_string(), slot.is_ephemeral().to_string());
     html! {
         tr id=(element_id(&["instance", slot.cluster(), slot.ip(), &port, &is_ephemeral])) class=(class) {
             @if view.may_write() { (toggle.checkbox()) }
-            td.mono { (instance::link(view, &slot.key(service.key()))) }
-            td { (slot.cluster()) }
-            td.state { (state) " " small title=(check_title) { (last_beat_or_check(view, service, slot)) } div { (badges(view.words, instance)) } }
-            td.num { (instance.weight) }
-            td.rest { (metadata_tags(instance.metadata.as_ref())) }
-            td.num.soft { (time_since(view, instance.changed_ms())) }
+            (address_cell(view, service.key(), slot))
+            td data-label=(view.words.cluster) { (slot.cluster()) }
+            td.state { (state) (badges(view.words, instance)) " " small title=(check_title) { (sign_of_life) } }
+            td.num data-label=(view.words.weight) { (instance.weight) }
+            td.rest { (metadata_tags(view, &slot.key(service.key()), instance.metadata.as_ref())) }
+            td.num.soft data-label=(view.words.changed) { (time_since(view, instance.changed_ms())) }
             @if view.may_write() { td.act { (toggle.button(view.words)) " " (edits::button(view, slot, instance)) } }
         }
     }
@@ -188,17 +195,28 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
     }
 }
 
-fn metadata_tags(metadata: Option<&Metadata>) -> Markup {
-    let all = || metadata.into_iter().flat_map(Metadata::iter);
-    let visible = all().filter(|(name, _)| !name.starts_with(RESERVED));
-    let shown: Vec<_> = visible.take(SHOWN_PAIRS).collect();
-    let cut = |text: &str| text.chars().take(SHOWN_CHARS).collect::<String>();
-    let hidden: Vec<String> =
-        all().filter(|pair| !shown.contains(pair)).map(|(name, value)| format!("{name}={value}")).collect();
+/// Draws the address of an instance as a link, with its kind below.
+pub(in crate::console) fn address_cell(view: &View, service: &ServiceKey, slot: &Slot) -> Markup {
+    html! { td.mono { (instance::link(view, &slot.key(service))) " " small { (instance::kind(view.words, slot)) } } }
+}
+
+/// Draws the pairs that say most. Dubbo registers twenty, and some of their values are long JSON texts.
+fn metadata_tags(view: &View, key: &InstanceKey, metadata: Option<&Metadata>) -> Markup {
+    let mut pairs: Vec<_> = metadata.into_iter().flat_map(Metadata::iter).collect();
+    pairs.sort_by_cached_key(|(name, value)| {
+        let is_telling = TELLING.iter().any(|part| name.contains(part));
+        (name.starts_with(RESERVED), !is_telling, value.len() > SHOWN_CHARS, *name)
+    });
+    let cut = |text: &str| match text.char_indices().nth(SHOWN_CHARS) {
+        Some((end, _)) => format!("{}…", text.split_at(end).0),
+        None => text.to_owned(),
+    };
     html! {
         div.tags {
-            @for (name, value) in &shown { code title=(cut(&format!("{name}={value}"))) { b { (cut(name)) "=" } (cut(value)) } }
-            @if !hidden.is_empty() { small title=(cut(&hidden.join("\n"))) { "+" (hidden.len()) } }
+            @for (name, value) in pairs.iter().take(SHOWN_PAIRS) { code { b { (cut(name)) "=" } wbr; (cut(value)) } " " }
+            @if pairs.len() > SHOWN_PAIRS {
+                a href={ (instance::href(view, key)) "#metadata" } { (fill(view.words.more_metadata, &[&(pairs.len() - SHOWN_PAIRS)])) }
+            }
         }
     }
 }

@@ -102,7 +102,10 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     }
     wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
     let overview = server.fetch("/").text();
-    assert!(overview.contains("No usable instance since") && !overview.contains("All services are well"), "{overview}");
+    assert!(
+        overview.contains("No usable instance since") && !overview.contains("All services are healthy"),
+        "{overview}"
+    );
     server.register("job", "10.0.0.1", 80, DYING);
     register_dying_pair(&server, "dead", DYING);
     let began = ["needed began request", "dead began silence"];
@@ -126,7 +129,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     receiver.wait_for("outage needed dismissed");
     assert_eq!(receiver.taken()[0], ["outage needed began", "outage dead began"]);
     assert_eq!(receiver.taken().concat().len(), 4);
-    assert!(server.fetch("/").text().contains("All services are well"));
+    assert!(server.fetch("/").text().contains("All services are healthy"));
     run(&["notify", "test", "--home", &home]).is(0, &[]);
 }
 
@@ -367,7 +370,7 @@ fn a_service_that_is_missing_after_a_restart_is_down_unless_it_was_dismissed() {
     server.restart();
     subscribe_until(&server, &["unknown", "dismissed", "missing"], 3);
     wait_for_lines(&server, "kind=outage", "name action", &["dismissed began", "dismissed dismissed", "missing began"]);
-    assert!(server.fetch("/").text().contains("No usable instance, but needed since"));
+    assert!(server.fetch("/").text().contains("No usable instance. Expected since"));
 }
 
 #[test]
