@@ -23,8 +23,8 @@ words! {
     next: "Next" / "下次备份";
     next_in: "in {}, if anything has changed" / "{}后（如有变更）";
     kept: "Kept" / "保留份数";
-    folder: "Folder" / "目录";
-    idle: "Not continued" / "未续写的系列";
+    folder: "Directory" / "目录";
+    idle: "Older series" / "未续写的系列";
     idle_hint: "No server has added to these series since the start. They stay until you remove them." / "自启动以来没有节点续写这些系列。它们会一直保留，直到你手动删除。";
     idle_files: "{} kept, {}" / "保留 {} 份，共 {}";
     idle_more: "and {} more" / "另有 {} 个";

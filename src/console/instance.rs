@@ -128,7 +128,7 @@ fn client(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> M
                     p { @if sends_beats { (words.client_beats) } @else { (gaps::nobody(view, words.client_away)) } }
                     dl.facts.long {
                         dt { (words.application) } dd { (instance.app.as_deref().unwrap_or(words.unknown)) }
-                        @if sends_beats { dt { (words.last_beat) } dd { (last_beat_or_check(view, service, slot)) } }
+                        @if sends_beats { dt { (words.heartbeats) } dd { (last_beat_or_check(view, service, slot).as_deref().unwrap_or(words.unknown)) } }
                     }
                 }
             }

@@ -132,7 +132,9 @@ fn explain(view: &View, trouble: Trouble, summary: &ServiceSummary) -> String {
         Trouble::Unhealthy => fill(words.unhealthy_count, &[&number(summary.unhealthy())]),
         Trouble::Protected => {
             let percent = |share: f64| (share * 100.0).round();
-            let healthy = percent(summary.counts.healthy as f64 / summary.counts.instances.max(1) as f64);
+            let counts = (summary.counts.healthy, summary.counts.instances);
+            let (healthy, all) = summary.service.any_protection().unwrap_or(counts);
+            let healthy = percent(healthy as f64 / all.max(1) as f64);
             let threshold = percent(f64::from(summary.service.settings().protect_threshold));
             fill(words.protected_at, &[&healthy, &threshold])
         }

@@ -170,10 +170,10 @@ test("the listeners show whether they have the newest text", async (t) => {
   await tab.getByText("No client listens").waitFor();
   const [quick, slow] = ["quick", HOSTILE].map((app) => connectClient(t, console.server, app));
   for (const client of [quick, slow]) await client.listen("heard", md5("one"));
-  await tab.getByText("2 of 2 are up to date").waitFor();
+  await tab.getByText("2 of 2 up to date").waitFor();
   await api().publish("heard", "two");
   await quick.listen("heard", md5("two"));
-  await tab.getByText("1 of 2 are up to date").waitFor();
+  await tab.getByText("1 of 2 up to date").waitFor();
   await tab.getByRole("row", { name: HOSTILE }).getByText("outdated").waitFor();
   await tab.getByRole("row", { name: "quick" }).getByText("up to date").waitFor();
 });

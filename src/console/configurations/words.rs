@@ -134,7 +134,7 @@ words! {
 
     // Listeners
     listeners: "Listeners" / "监听查询";
-    up_to_date: "{} of {} are up to date" / "{} / {} 个已获得最新内容";
+    up_to_date: "{} of {} up to date" / "{} / {} 个已获得最新内容";
     has_newest: "up to date" / "已是最新内容";
     has_variant: "has the gray release {}" / "已是灰度版本 {}";
     has_other: "outdated" / "内容不是最新";

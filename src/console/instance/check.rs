@@ -26,7 +26,7 @@ pub(super) fn draw(view: &View, service: &Service, slot: &Slot) -> Markup {
                 @if let Some((_, check)) = failed { p.note.bad.long { (explain(words, check.reason)) } }
                 @else if is_checked { p { (words.no_failed_check) } }
                 dl.facts.long {
-                    dt { (words.instance_kind) } dd { (last_beat_or_check(view, service, slot)) }
+                    dt { (words.instance_kind) } dd { (last_beat_or_check(view, service, slot).unwrap_or_default()) }
                     @if let Some((member, check)) = failed {
                         dt { (words.last_check) } dd { (time(check.at_ms, DATE_AND_TIME)) }
                         dt { (words.checked_by) } dd { code { (member) } }

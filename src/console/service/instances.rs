@@ -128,11 +128,7 @@ fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Mark
     };
     let toggle = online::Toggle::new(service.key(), slot, instance);
     let check_title = if slot.is_ephemeral() { view.words.last_beat } else { view.words.checker };
-    let sign_of_life = match last_beat_or_check(view, service, slot) {
-        check if !slot.is_ephemeral() => check,
-        time if time == view.words.unknown => String::new(),
-        time => fill(view.words.heard_ago, &[&time]),
-    };
+    let sign_of_life = last_beat_or_check(view, service, slot).unwrap_or_default();
     let (port, is_ephemeral) = (slot.port().to_string(), slot.is_ephemeral().to_string());
     html! {
         tr id=(element_id(&["instance", slot.cluster(), slot.ip(), &port, &is_ephemeral])) class=(class) {
@@ -171,28 +167,29 @@ pub(in crate::console) fn state_of(words: &Words, slot: &Slot, instance: &Instan
 
 /// Returns the time since the last heartbeat of an ephemeral instance, or the name of the health check of a persistent
 /// one.
-pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slot: &Slot) -> String {
+pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slot: &Slot) -> Option<String> {
     let (app, words) = (&view.app, view.words);
     if !slot.is_ephemeral() {
         let settings = service.cluster(slot.cluster()).and_then(|cluster| cluster.settings);
-        return match settings.as_deref().map(|settings| &settings.checker) {
+        return Some(match settings.as_deref().map(|settings| &settings.checker) {
             None | Some(HealthChecker::Tcp) => fill(words.check_of, &[&"TCP"]),
             Some(HealthChecker::Http { .. }) => fill(words.check_of, &[&"HTTP"]),
             Some(HealthChecker::Mysql { .. }) => fill(words.check_of, &[&"MySQL"]),
             Some(HealthChecker::None) => words.no_check.to_owned(),
-        };
+        });
     }
     // Only the owner of the service, the member that is responsible for it, receives the heartbeats. Other members
     // don't know the exact time of the last heartbeat.
     let is_owner = api::members::is_owner(app, &service.key().name);
-    match slot.last_beat_ms() {
+    let silent_ms = match slot.last_beat_ms() {
         // Only its own member hears a connected client, so the other members show the time since that member's pulse.
         1.. if slot.with(|known| known.connected_client().is_some()) => {
-            duration(words, app.date_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot)))
+            app.date_ms().saturating_sub(api::instances::lists::last_beat_ms(app, service, slot))
         }
-        last_ms if is_owner && last_ms > 0 => duration(words, app.clock.now_ms().saturating_sub(last_ms)),
-        _ => words.unknown.to_owned(),
-    }
+        last_ms if is_owner && last_ms > 0 => app.clock.now_ms().saturating_sub(last_ms),
+        _ => return None,
+    };
+    Some(fill(words.heard_ago, &[&duration(words, silent_ms)]))
 }
 
 /// Draws the address of an instance as a link, with its kind below.
