@@ -97,7 +97,7 @@ words! {
     attention: "Needs attention" / "需要关注";
     all_services: "All services" / "全部服务";
     show_all_of: "Show all {}" / "查看全部 {} 个";
-    all_well: "All services are healthy." / "所有服务均正常。";
+    all_well: "All services are well." / "所有服务均正常。";
     dead_effect: "no healthy instance: Nacos 1.x clients get the unhealthy ones" / "无健康实例：1.x 客户端会得到不健康的实例";
     unhealthy_count: "{} unhealthy" / "{} 个不健康";
     protected_at: "protection active: {} % healthy, threshold {} %" / "已触发保护：健康 {} %，阈值 {} %";

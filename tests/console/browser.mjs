@@ -52,10 +52,10 @@ export async function accessibilityFaults(tab) {
   );
 }
 
-/** The number of pixels that need sideways scrolling or are cut off: in the page, its menus, or a card or table. */
+/** The number of pixels that need sideways scrolling or are cut off: in the page, a menu, a card or a table. */
 export function overhang(tab) {
   const hidden = (boxes) => Math.max(...boxes.map((box) => box.scrollWidth - box.clientWidth));
-  return tab.locator("html, .side, .tabs, .pick, .wide, .card:has(> table)").evaluateAll(hidden);
+  return tab.locator("html, .side, .tabs, .pick, .wide, .card").evaluateAll(hidden);
 }
 
 /** Checks that the open page is accessible and fits on a phone, in Chinese and dark, and then in English and light. */

@@ -26,7 +26,7 @@ test("three servers are listed with what the API says of them", async () => {
   await becomes(() => tile(tab, "Failures tolerated").textContent(), "1 of 3 members");
   await lineOf(tab, servers[0]).getByText("this node").waitFor();
   const roles = () => tab.locator(".servers summary > :nth-child(3)").allTextContents();
-  await becomes(async () => (await roles()).sort(), ["Raftfollower", "Raftfollower", "Raftleader"]);
+  await becomes(async () => (await roles()).sort(), ["Raft rolefollower", "Raft rolefollower", "Raft roleleader"]);
   const metadata = async () => {
     const texts = await tab.locator(".servers pre").allTextContents();
     return texts.map((text) => ({ ...JSON.parse(text), lastRefreshTime: 0 }));
@@ -50,7 +50,7 @@ test("each service has one owner", async () => {
   await tab.goto(`${servers[1].url}cluster`);
   const owned = async () => {
     const texts = await tab.locator(".servers summary > :last-child").allTextContents();
-    return texts.map((text) => Number(text.match(/(\d+) \/ \d+$/)[1])).reduce((sum, count) => sum + count, 0);
+    return texts.map((text) => Number(text.match(/(\d+) services?, \d+ instances?$/)[1])).reduce((sum, count) => sum + count, 0);
   };
   await becomes(owned, 30);
   await tab.context().close();

@@ -53,7 +53,7 @@ test("the search at the top finds configurations in all namespaces, and a phone 
 
 test("a text stays text, and follows changes", async (t) => {
   const tab = await console.open(t, "configuration?dataId=banner.html");
-  const text = tab.getByRole("textbox", { name: "Text", exact: true });
+  const text = tab.getByRole("textbox", { name: "Content", exact: true });
   await becomes(() => text.textContent(), `${HOSTILE}<script>alert(2)</script>`);
   await api().publish("banner.html", "<b>new</b>");
   await becomes(() => text.textContent(), "<b>new</b>");
@@ -200,7 +200,7 @@ test("a reader sees texts of the own namespace and no buttons, and the history n
   await tab.keyboard.press("Enter");
   await tick(tab, "db");
   const controls = () => tab.locator("main :is(button, a.button):visible").allTextContents();
-  assert.deepEqual(await controls(), ["Export all", "Export"]);
+  assert.deepEqual(await controls(), ["Export all", "History", "Export"]);
   await tab.getByRole("link", { name: "db", exact: true }).click();
   await tab.getByText("s3cret-2").waitFor();
   await tab.getByRole("link", { name: "History" }).click();

@@ -9,7 +9,7 @@ import { becomes } from "./until.mjs";
 
 const console = useConsole();
 const api = () => new Configurations(console.server);
-const textOf = (tab) => tab.getByRole("textbox", { name: "Text", exact: true });
+const textOf = (tab) => tab.getByRole("textbox", { name: "Content", exact: true });
 const review = (tab) => tab.getByRole("button", { name: "Review and publish" }).click();
 
 /** Publishes a text, and opens it in the editor with the cursor at its start. */
@@ -184,7 +184,7 @@ test("a beta text is published for some addresses, ended, and published for all"
   };
   await publishBeta("first");
   await tab.getByText("127.0.0.1,10.0.0.9").waitFor();
-  await tab.getByRole("button", { name: "End" }).click();
+  await tab.getByRole("button", { name: "Stop" }).click();
   await tab.locator("#current").waitFor();
   assert.equal(await api().read("trial"), "old");
 

@@ -44,7 +44,7 @@ test("overrides stand beside the registered values until they are reset, whateve
   await connectClient(t, console.server, "shop").registerBatch(serviceName, entries);
   const tab = await console.open(t, "services?q=订单");
   await tab.getByRole("link", { name: serviceName }).click();
-  await tab.getByRole("row", { name: "2 entries" }).getByRole("link").click();
+  await tab.getByRole("row", { name: "2 registrations" }).getByRole("link").click();
   await tab.locator("section", { hasText: "Entry 2" }).getByText("tri", { exact: true }).waitFor();
   await edit(tab, { Weight: "5", Metadata: "protocol=dubbo" });
   await tab.locator("#overrides").waitFor();

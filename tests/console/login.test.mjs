@@ -183,7 +183,7 @@ test("an admin makes a user, binds a role, and deletes the user again", async (t
   await dialog.getByRole("button", { name: "Add" }).click();
   await dialog.getByRole("alert").getByText("This pattern matches nothing.").waitFor();
   await dialog.getByLabel("Namespace or pattern").fill("dev:*:*");
-  await dialog.getByLabel("May").selectOption("rw");
+  await dialog.getByLabel("Access").selectOption("rw");
   await dialog.getByRole("button", { name: "Add" }).click();
   const permission = tab.getByRole("row", { name: "writers dev:*:* read and write" });
   await permission.getByRole("button", { name: "Delete" }).click();

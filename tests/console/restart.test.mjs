@@ -85,7 +85,7 @@ test("after damage, a lost configuration is published again, and then an operato
   assert.equal(await api.read("never"), 503);
   const tab = await console.open(t, "editor?dataId=lost", { root: server.url });
   await tab.getByText("Configurations may have been lost").waitFor();
-  await tab.getByRole("textbox", { name: "Text", exact: true }).fill("again");
+  await tab.getByRole("textbox", { name: "Content", exact: true }).fill("again");
   await tab.getByRole("button", { name: "Review and publish" }).click();
   await tab.getByRole("button", { name: "Publish", exact: true }).click();
   await tab.waitForURL(/\/configuration\?/);

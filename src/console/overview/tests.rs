@@ -28,7 +28,7 @@ async fn an_empty_registry_shows_how_to_fill_it_at_this_address() {
     assert!(text.contains("spring.cloud.nacos.discovery.server-addr=x\n"), "{text}");
     run(&world, Command::Register(key("public", "a", 1), Instance::default()));
     let text = page(&world, "").await;
-    assert!(!text.contains("curl") && text.contains("All services are healthy."), "{text}");
+    assert!(!text.contains("curl") && text.contains("All services are well."), "{text}");
 }
 
 #[tokio::test]

@@ -103,7 +103,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
     let overview = server.fetch("/").text();
     assert!(
-        overview.contains("No usable instance since") && !overview.contains("All services are healthy"),
+        overview.contains("No usable instance since") && !overview.contains("All services are well"),
         "{overview}"
     );
     server.register("job", "10.0.0.1", 80, DYING);
@@ -129,7 +129,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     receiver.wait_for("outage needed dismissed");
     assert_eq!(receiver.taken()[0], ["outage needed began", "outage dead began"]);
     assert_eq!(receiver.taken().concat().len(), 4);
-    assert!(server.fetch("/").text().contains("All services are healthy"));
+    assert!(server.fetch("/").text().contains("All services are well"));
     run(&["notify", "test", "--home", &home]).is(0, &[]);
 }
 
