@@ -45,7 +45,7 @@ test("overrides stand beside the registered values until they are reset, whateve
   const tab = await console.open(t, "services?q=订单");
   await tab.getByRole("link", { name: serviceName }).click();
   await tab.getByRole("row", { name: "2 registrations" }).getByRole("link").click();
-  await tab.locator("section", { hasText: "Entry 2" }).getByText("tri", { exact: true }).waitFor();
+  await tab.locator("section", { hasText: "Registration 2" }).getByText("tri", { exact: true }).waitFor();
   await edit(tab, { Weight: "5", Metadata: "protocol=dubbo" });
   await tab.locator("#overrides").waitFor();
   tab.removeAllListeners("dialog");
