@@ -56,8 +56,8 @@ fn advice_on_guess(error: &clap::Error) -> Option<String> {
 }
 
 /// Joins the lines of an error of clap, up to its usage. The lines of a paragraph are a text and a list.
-fn in_one_line(error: &str) -> String {
-    let paragraphs = error.strip_prefix("error: ").unwrap_or(error).split("\n\n");
+fn in_one_line(rendered: &str) -> String {
+    let paragraphs = rendered.trim_start_matches("error: ").split("\n\n");
     let mut parts = Vec::new();
     for paragraph in paragraphs.take_while(|text| !text.starts_with("Usage:") && !text.starts_with("For more")) {
         let mut lines = paragraph.lines().map(str::trim);

@@ -44,7 +44,7 @@ fn the_timeline_shows_what_was_recorded() {
     restart.serve(12_450);
     let text = timeline(&ENGLISH, &restart).into_string();
     assert!(text.contains("<b>2.3 s later</b>") && text.contains("<b>110 ms</b>"), "{text}");
-    assert!(text.contains(":12.450</time>") && text.contains("9 rows restored"), "{text}");
+    assert!(text.contains(":12.450</time>") && text.contains("9 records restored"), "{text}");
     assert_eq!(downtime(&ENGLISH, &restart), "2.4 s");
     let unset = Restart::new(RestoreReport { downtime_ms: None, ..report() }, RestoredCounts::default(), 9_000);
     assert_eq!(downtime(&ENGLISH, &unset), "an unknown time");

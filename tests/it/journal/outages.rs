@@ -102,10 +102,7 @@ fn an_outage_is_shown_and_sent_once_and_outlasts_a_restart() {
     }
     wait_for_lines(&server, "kind=outage", "name action cause", &["needed began request"]);
     let overview = server.fetch("/").text();
-    assert!(
-        overview.contains("No usable instance since") && !overview.contains("All services are well"),
-        "{overview}"
-    );
+    assert!(overview.contains("No usable instance since") && !overview.contains("All services are well"), "{overview}");
     server.register("job", "10.0.0.1", 80, DYING);
     register_dying_pair(&server, "dead", DYING);
     let began = ["needed began request", "dead began silence"];
