@@ -160,8 +160,8 @@ impl StoreCommand {
         Ok((DataFlags { dir, home }, file.filter(|path| path.as_os_str() != "-")))
     }
 
-    /// Whether the only path of an export or import means its file. A mistyped data directory must stay an error, so a
-    /// file to write needs an extension.
+    /// Whether the single path in `export PATH` or `import PATH` is the backup, and not the data directory. An export
+    /// needs an extension for that, so that a mistyped directory is an error instead of a new file.
     fn is_file(&self, path: &Path) -> bool {
         let is_named_so = path.as_os_str() == "-" || path.extension().is_some();
         !path.is_dir() && (is_named_so || (path.exists() && matches!(self, Self::Import { .. })))

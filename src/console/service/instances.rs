@@ -197,7 +197,8 @@ pub(in crate::console) fn address_cell(view: &View, service: &ServiceKey, slot: 
     html! { td.mono { (instance::link(view, &slot.key(service))) " " small { (instance::kind(view.words, slot)) } } }
 }
 
-/// Draws the pairs that say most. Dubbo registers twenty, and some of their values are long JSON texts.
+/// Draws the first pairs of the metadata, and a link to the rest. Dubbo registers about twenty, so those with
+/// [`TELLING`] names come first, and long values and [`RESERVED`] names last.
 fn metadata_tags(view: &View, key: &InstanceKey, metadata: Option<&Metadata>) -> Markup {
     let mut pairs: Vec<_> = metadata.into_iter().flat_map(Metadata::iter).collect();
     pairs.sort_by_cached_key(|(name, value)| {
