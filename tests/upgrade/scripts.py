@@ -2,7 +2,7 @@
 
 A script returns its exit codes and results. Messages for people are no part of that. Where two releases contradict each
 other, the script names a *remedy* for the one that has given way. It gets that flag or property only with the current
-program, and the guide to upgrading must name it.
+program, and the upgrade steps in the changelog must name it.
 """
 
 import contextlib
@@ -508,11 +508,11 @@ def observe(function, program, release, remedy):
 
 
 def compare(release, program):
-    guide, faults = (ROOT / "src/guide/upgrading.md").read_text(), []
+    changelog, faults = (ROOT / "src/guide/changelog.md").read_text(), []
     for function, remedy in scripts_of(release):
         then, now = observe(function, release.program(), release, ""), observe(function, program, release, remedy)
         if then != now:
             faults.append(f"{function.__name__} has given {then}, and now gives {now}")
-        if remedy and f"`{remedy}`" not in guide:
-            faults.append(f"the guide to upgrading doesn't name `{remedy}`")
+        if remedy and f"`{remedy}`" not in changelog:
+            faults.append(f"the changelog doesn't name `{remedy}`")
     that(not faults, "\n".join(faults))
