@@ -89,7 +89,7 @@ fn table() -> String {
 #[test]
 fn the_guide_names_every_path_that_is_left_out() {
     let guide =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/moving.md")).expect("the guide");
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/differences.md")).expect("the guide");
     for (path, _) in LEFT_OUT {
         assert!(guide.contains(&format!("`{path}`")), "{path}");
         let mut served = ROUTES.iter().filter(|route| is_at_or_below(&route.path, path));
