@@ -17,7 +17,7 @@ from test_manifest import RELEASE
 
 HERE = Path(__file__).resolve().parent
 ITEMS = sorted(file.stem.removeprefix("test_") for file in HERE.glob("test_*.py"))
-# src/guide/installing.md names these versions.
+# tests/README.md names these versions.
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd=3.4", "kubernetes-helm=4.2", "docker-compose=5"]
 TOOLS = CACHE / "-".join(["kubernetes", *(package.partition("=")[2] for package in PACKAGES)])
 # No packet leaves these namespaces, and no process or mount outlives them.

@@ -15,7 +15,7 @@ class Manifest(Story):
         released = run("git", "-c", "safe.directory=*", "show", f"{RELEASE.commit}:conf/kubernetes.yaml")
         self.sh(f"kubectl apply --filename -; {WAIT}", input=released)
         self.nodes()[0].fill()
-        (logins,) = (block for block in blocks("installing.md", "Run it on Kubernetes") if "create secret" in block)
+        (logins,) = blocks("helm.md", "Enable authentication without Helm")
         self.sh(logins + WAIT)
         self.assertEqual(self.versions(), {"nacre 0.4.0\n"})
 
@@ -25,7 +25,7 @@ class Manifest(Story):
         ports = [port for service in self.get("services")["items"] for port in service["spec"]["ports"]]
         self.assertEqual({(port["name"], port["appProtocol"]) for port in ports}, {("http", "tcp"), ("grpc", "tcp")})
 
-        self.follow("Take over an installation of the manifest")
+        self.follow("Switch from the manifest to Helm")
         self.check_nodes(3, **ADMIN)
         self.sh("helm upgrade nacre conf/chart --reuse-values --set image.tag=later,resources.limits.memory=2Gi --wait")
         self.check_nodes(3, **ADMIN)
