@@ -194,7 +194,7 @@
 /// The test `tests/tidy.rs` checks which module may import which, and limits the size of files and functions.
 ///
 /// Many comments name a page such as `spec/push.md`. These pages describe how Nacos and its clients behave. They are
-/// in `src/guide/spec/`, and a number after the name is that of a section.
+/// in `src/guide/internals/spec/`, and a number after the name is that of a section.
 mod map {}
 
 mod alarms;

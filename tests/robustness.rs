@@ -1,11 +1,11 @@
-//! Runs the real program through faults that overlap and repeat, and checks the table in `src/guide/promises.md`.
+//! Runs the real program through faults that overlap and repeat, and checks the rules in `tests/README.md`.
 //!
 //! ```text
 //!  seed -> schedule -> run: nodes on their machines, writers, readers, rehearsals -> history -> judge
 //! ```
 //!
 //! A seed fixes the faults and the plans of all clients, but not how their requests interleave. So a failure may need
-//! several runs to come again, and its report has the whole story. `src/guide/testing.md` says how to run other seeds.
+//! several runs to come again, and its report has the whole story. `tests/README.md` says how to run other seeds.
 
 #![allow(
     clippy::unwrap_used,

@@ -289,7 +289,7 @@ fn transports_only_call_use_cases() {
             faults.extend(passes_api(&source).iter().map(|(line, what)| format!("{}:{line}: {what}", source.file)));
         }
     }
-    report("A transport reaches past `api`. Call a use case, or add one (src/guide/contributing.md).", &faults);
+    report("A transport reaches past `api`. Call a use case, or add one (guide/internals/contributing.md).", &faults);
     let text = "use crate::registry::Slot;\nfn a() { call.app\n.commit.x(); key.cluster; }\nfn b() { app.run(one) }\n\
                 fn c() { let App { cluster, .. } = app; }\n// app.consensus\n#[cfg(test)]\nfn d() { app.registry }\n";
     let lines: Vec<usize> = passes_api(&source::parse("src/http/a.rs", text)).iter().map(|(line, _)| *line).collect();

@@ -1,4 +1,4 @@
-//! Checks a history against the table in `src/guide/promises.md`. The judge is a pure function, and knows nothing of
+//! Checks a history against the rules in `tests/README.md`. The judge is a pure function, and knows nothing of
 //! nacre's insides. Every exception that it grants must be in that table.
 
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Checks that the pages in `src/guide/spec` have the sections and numbered items that comments cite.
+//! Checks that the pages in `src/guide/internals/spec` have the sections and numbered items that comments cite.
 
 use std::sync::LazyLock;
 
@@ -7,7 +7,7 @@ use regex::Regex;
 use crate::report;
 use crate::source::{files, text};
 
-const PAGES: &str = "src/guide/spec";
+const PAGES: &str = "src/guide/internals/spec";
 /// Numbers such as `1, 2.1 and 3`. Of a range such as `2 to 4`, only the ends are checked.
 const LIST: &str = r"\d+(?:\.\d+)?(?:(?:, | and | to )\d+(?:\.\d+)?)*";
 const NAME: &str = r"`?(?P<folder>spec/)?(?P<page>[a-z0-9-]+\.md)`?";
@@ -38,7 +38,7 @@ struct Citation {
     items: Vec<String>,
 }
 
-/// Finds the citations in the text of a file. Within `src/guide/spec`, they lack the prefix `spec/`.
+/// Finds the citations in the text of a file. Within `src/guide/internals/spec`, they lack the prefix `spec/`.
 fn citations(content: &str, is_page: bool) -> Vec<Citation> {
     let joined = BREAK.replace_all(content, " ");
     let ordered = REVERSED.replace_all(&joined, "${name} ${sections}, rule ${rule};");

@@ -33,7 +33,10 @@ fn transports_only_name_commands_in_released_items() {
         assert!(found.iter().any(|one| one == line), "remove this line from RELEASED: {line}");
     }
     found.retain(|line| !RELEASED.contains(&line.as_str()));
-    report("A transport names the type `Command`. Call a use case, or add one (src/guide/contributing.md).", &found);
+    report(
+        "A transport names the type `Command`. Call a use case, or add one (guide/internals/contributing.md).",
+        &found,
+    );
 }
 
 #[test]
