@@ -1,4 +1,4 @@
-//! Carries out what the owner of an `--owned` node asks for (`guide/kits.md`).
+//! Carries out what the owner of an `--owned` node asks for (`guide/owned.md`).
 //!
 //! A line is a *verb*, and for some verbs a space and an argument. Each such line gets one line of JSON as its answer, when
 //! the verb has taken effect. Any other line is only logged, because a parent may write anything to keep its pipe alive.

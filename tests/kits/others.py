@@ -1,4 +1,4 @@
-"""Tests what the guide to the kits offers to languages without a kit. The tests of the guides run its CI script."""
+"""Tests what src/guide/owned.md offers to languages without a kit. The tests of the guides run its CI script."""
 
 import os
 import re
@@ -34,7 +34,7 @@ def run(command, folder, **options):
 
 def example(work, program, language, is_alive):
     command, once, again = EXAMPLES[language]
-    source = re.search(rf"^```{language}\n(.*?)^```", (ROOT / "src/guide/kits.md").read_text(), re.M | re.S)[1]
+    source = re.search(rf"^```{language}\n(.*?)^```", (ROOT / "src/guide/owned.md").read_text(), re.M | re.S)[1]
     source = re.sub("// Start your application.*", once + again if is_alive else once, source)
     source = source.replace("import (", 'import ("net/http"; ')
     (work / command[-1]).write_text(source if is_alive else source.replace("= 60", "= 2"))
