@@ -90,7 +90,7 @@ pub enum StoreCommand {
         /// The store to import into.
         #[command(flatten)]
         data: DataFlags,
-        /// File from `nacre store export`, or - for standard input, or the folder data/naming of a Nacos server
+        /// File from `nacre store export`, or - for standard input, or the directory data/naming of a Nacos server
         file: Option<PathBuf>,
         /// Import into a store that already has data
         ///

@@ -71,7 +71,7 @@ pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
         names: "nacos.plugin.auth.oidc.authorization nacos.core.auth.plugin.oidc.authorization",
         harmless: &["5000"],
-        advice: "nacre asks no other server about rights; its own roles and permissions decide",
+        advice: "nacre asks no other server for permissions; its own roles decide",
     },
     Expectation {
         names: "nacos.plugin.auth.oidc.strict nacos.core.auth.plugin.oidc.strict nacos.plugin.auth.oidc.token-validation \
@@ -87,7 +87,7 @@ pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
         names: "server.ssl.client-auth nacos.remote.server.rpc.tls.mutualAuth",
         harmless: &["false", "none"],
-        advice: "nacre doesn't ask clients for certificates; use logins",
+        advice: "nacre doesn't ask clients for certificates; use authentication",
     },
     Expectation {
         names: "nacos.remote.server.rpc.tls.compatibility",
@@ -108,7 +108,7 @@ pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
         names: "spring.security. management.security security.basic.",
         harmless: &["false"],
-        advice: "logins are switched on by nacos.core.auth.enabled",
+        advice: "authentication is enabled by nacos.core.auth.enabled",
     },
     Expectation {
         names: "nacos.console.port",
@@ -138,7 +138,7 @@ pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
         names: "spring.datasource.platform spring.sql.init.platform nacos.plugin.datasource-dialect.type",
         harmless: &["\"\"", "derby", "embedded"],
-        advice: "nacre keeps its data in its own folder and reads no database; `nacre migrate` copies the data of Nacos",
+        advice: "nacre keeps its data in a directory and reads no database; `nacre migrate` copies the data of Nacos",
     },
     Expectation {
         names: "spring.config.import spring.config.location spring.config.additional-location spring.profiles.",

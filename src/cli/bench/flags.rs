@@ -18,8 +18,8 @@ Examples:
   nacre bench --only service                                measure one service with 10,000 instances
   nacre bench --only config-read,config-scale               measure reads and memory of configurations
 
-The tool starts nodes on free ports of the loopback interface. Their data are in a new folder in the working directory \
-(or in --dir, to measure another disk). At the end the nodes are stopped and the folder is removed.
+The tool starts nodes on free ports of the loopback interface. Their data go below the working directory \
+(or below --dir, to measure another disk). At the end the nodes are stopped and their data are removed.
 
 Exit codes:
   0  everything was measured
@@ -158,7 +158,7 @@ pub struct LightnessFlags {
     /// Also measure this nacre binary, such as an earlier release, and show its figures for comparison
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,
-    /// Keep the profile of each count in this folder, for callgrind_annotate
+    /// Keep the profile of each count in this directory, for callgrind_annotate
     #[arg(long, value_name = "DIR")]
     pub(crate) profiles: Option<PathBuf>,
     /// The file with which the minimal server answers

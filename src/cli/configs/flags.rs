@@ -12,7 +12,7 @@ use crate::settings::flags::dialect;
 /// Text below the help of this command.
 pub(crate) const HELP: &str = "\
 Examples:
-  nacre configs pull configs --namespace prod          write a namespace to the folder configs
+  nacre configs pull configs --namespace prod          write a namespace to the directory configs
   nacre configs check configs                          find mistakes in names and syntax
   nacre configs diff configs --namespace prod          show what would change
   nacre configs apply configs --namespace prod --wait  change it, and wait for the applications
@@ -55,7 +55,7 @@ pub struct ConfigsFlags {
     /// Print the result as JSON
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// Print no part of a text or of its details, so that secrets stay out of logs
+    /// Print no part of a configuration's content or details, so that secrets stay out of logs
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) no_texts: bool,
     /// When to use colours
@@ -104,7 +104,8 @@ pub(crate) enum ConfigsCommand {
     ///
     /// Their types, descriptions and tags are written too.
     Pull {
-        /// The folder to write
+        /// The directory to write
+        #[arg(value_name = "DIR")]
         folder: PathBuf,
         /// Only the configurations that match
         ///
@@ -140,14 +141,14 @@ pub(crate) enum ConfigsCommand {
 /// Where the wanted texts come from.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct SourceFlags {
-    /// A folder with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:NAME, or the URL of another server
+    /// A directory with files GROUP/DATAID, a ZIP file, an SQL dump, a backup, namespace:NAME, or another server's URL
     pub(crate) source: PathBuf,
     /// Only the configurations that match
     ///
     /// A pattern is DATAID, GROUP/DATAID or NAMESPACE/GROUP/DATAID, where * is any text. The flag may be repeated.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) only: Vec<String>,
-    /// Group of the files that lie in no group's folder
+    /// Group of the files that are not in a group's directory
     #[arg(long, value_name = "NAME", help_heading = "Reading the source")]
     pub(crate) group: Option<String>,
     /// Take only this namespace of a dump, a backup or another server [default for a server: --namespace]
@@ -172,7 +173,7 @@ pub(crate) struct ChangeFlags {
     /// Says what the change set is for
     #[arg(long, short, value_name = "TEXT", default_value = "", hide_default_value = true, allow_hyphen_values = true)]
     pub(crate) message: String,
-    /// End when all listeners have the new texts, or name those that don't
+    /// End when all listeners have the new content, or name those that don't
     #[arg(long)]
     pub(crate) wait: bool,
     /// How long --wait waits

@@ -19,7 +19,7 @@ Examples:
   nacre drill --server http://127.0.0.1:8848 --start 'nacre serve --home /srv/nacre' --configurations 100
   nacre drill --server http://127.0.0.1:8848 --start 'nacre serve' --pid 4711 --watch --probe http://127.0.0.1:8080/
 
-The drill starts a server, kills it and starts it again. Meanwhile its clients beat like the Java client 1.4.2, \
+The drill starts a server, kills it and starts it again. Its clients send heartbeats like the Java client 1.4.2, \
 register again when the server doesn't know them any more, and receive pushes. At the end the server is stopped \
 (unless --leave-running is given).
 
@@ -27,8 +27,8 @@ With --grpc, the clients behave like the Java client 2.5. They have no heartbeat
 restart, all of them connect and register again. The drill only counts those whose instance the server had lost.
 
 With --configurations, the clients publish, read and listen to configurations named nacre-drill-SEED-*.yaml instead, \
-which are removed at the end. The server must never lose an acknowledged text, answer that a configuration doesn't \
-exist, or go back to an older text.
+which are removed at the end. The server must never lose acknowledged content, answer that a configuration doesn't \
+exist, or go back to older content.
 
 With --watch, the drill registers nothing and watches your own applications. It shows for each service how long its \
 list was short, which instances never came back, and which lost an operator's change. A server that ran before the \

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 /// Text below the help of this command.
 pub(crate) const HELP: &str = "\
 Examples:
-  nacre journal                                              the latest entries of the node in this folder
+  nacre journal                                              the latest entries of the node in this directory
   nacre journal --server localhost --follow                  those of a running node, and all that follow
   nacre journal --kind configuration --user ann --since -7d  what one user has published
   nacre journal --service orders --at \"2026-12-26 03:12\"     the list of a service as it was then

@@ -30,12 +30,12 @@ With --grpc and no scenario it sends no load. Instead, each instance has a clien
 stays connected, like an application with the Java client 2.5. The tool measures how long all clients take to register. \
 When you restart the server meanwhile, it also measures how long they take to return.
 
-The scenarios config-* publish configurations named nacre-load-SEED-*.yaml, check every text that they read, and remove \
+The scenarios config-* publish configurations named nacre-load-SEED-*.yaml, check the content that they read, and remove \
 the configurations at the end (unless --keep is given). With --grpc they send the same requests over gRPC.
 
 Exit codes:
   0  the server has everything that was acknowledged
-  1  something that was acknowledged is missing or wrong, a listener has missed a text, or nothing was acknowledged
+  1  something that was acknowledged is missing or wrong, a listener has missed a change, or nothing was acknowledged
   2  the flags are wrong; one line on standard error says what
   3  the load could not be sent, for example because there is no server";
 
@@ -62,9 +62,9 @@ pub enum Scenario {
     Churn,
     /// Read random configurations
     ConfigRead,
-    /// Publish new texts of all configurations, again and again
+    /// Publish new content for all configurations, again and again
     ConfigPublish,
-    /// Publish new texts of one configuration, and measure how soon its listeners learn of them
+    /// Publish new content for one configuration, and measure how soon its listeners learn of it
     ConfigListen,
 }
 
@@ -146,7 +146,7 @@ pub struct LoadFlags {
     #[arg(long, value_name = "SPAN", default_value = "10s", value_parser = span, help_heading = "Measurement")]
     pub timeout: Duration,
     /// After the measurement, the instance lists must contain all acknowledged changes within this time.
-    /// The same limit holds until a published text can be read, and until all listeners have it
+    /// The same limit holds until published content can be read, and until all listeners have it
     #[arg(long, value_name = "SPAN", default_value = "5s", value_parser = span, help_heading = "Measurement")]
     pub verify_wait: Duration,
     /// Random seed; two runs with the same seed send the same requests
@@ -208,7 +208,7 @@ pub struct ConfigLoadFlags {
     #[arg(long, value_name = "N", default_value_t = DEFAULT_CONFIGURATIONS)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub configurations: u32,
-    /// Size of each text in bytes
+    /// Size of each configuration in bytes
     #[arg(long, value_name = "N", default_value_t = DEFAULT_TEXT_BYTES)]
     #[arg(value_parser = clap::value_parser!(u32).range(64..=8 << 20))]
     pub text_bytes: u32,
@@ -216,8 +216,8 @@ pub struct ConfigLoadFlags {
     #[arg(long, value_name = "N", default_value_t = DEFAULT_LISTENERS)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=25_000))]
     pub listeners: u32,
-    /// How long a notified listener waits before it reads the text. Real clients don't wait, so the reads of the first
-    /// listeners delay the notifications of the last ones
+    /// How long a notified listener waits before it reads the content. Real clients don't wait, so the reads of the
+    /// first listeners delay the notifications of the last ones
     #[arg(long, value_name = "SPAN", default_value = "0s", value_parser = span)]
     pub read_delay: Duration,
 }

@@ -10,18 +10,18 @@ Examples:
   nacre migrate --from nacos.example --home /srv/nacre --verify       name what has changed since the copy
   NACRE_PASSWORD=... nacre migrate --from nacos.example --username nacos
 
-The command copies namespaces, configurations with their variants, services, clusters, persistent and ephemeral \
-instances, users with their passwords, roles, permissions and switches. It changes nothing in Nacos. The data folder \
+The command copies namespaces, configurations with their gray releases, services, clusters, persistent and ephemeral \
+instances, users with their passwords, roles, permissions and switches. It changes nothing in Nacos. The data directory \
 gets the whole copy or nothing.
 
 Afterwards, stop Nacos and start nacre at its address. The ephemeral instances wait for their clients as after a \
-restart. For a cluster, copy into the folder of one member before any member is started.
+restart. For a cluster, copy into the data directory of one member before any member is started.
 
 Exit codes:
   0  everything was copied; with --verify, nothing has changed in Nacos
   1  the copy was made, but some things had to be left out; with --verify, Nacos has changed; the result names them
   2  the flags or the configuration are wrong; one line on standard error says what
-  3  nothing was copied or compared, for example because the password is wrong or the folder has data";
+  3  nothing was copied or compared, for example because the password is wrong or the directory has data";
 
 /// The Nacos server that `nacre migrate` reads, and the data folder that it fills.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]

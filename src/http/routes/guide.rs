@@ -10,7 +10,7 @@ use crate::auth::access::{Access, Action, Target};
 use crate::settings::generated::check_guide;
 
 /// The table begins with this text, and ends at the next empty line.
-const HEAD: &str = "| path | methods and their rights | area |\n|---|---|---|\n";
+const HEAD: &str = "| path | methods and their permissions | area |\n|---|---|---|\n";
 
 fn right(route: &Route) -> String {
     let letter = |action| if action == Action::Read { "`r`" } else { "`w`" };

@@ -22,7 +22,7 @@ pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
     page.gauge("nacre_build_info", "The release of nacre, and the version of Nacos that it reports to clients.")
         .put(&build, 1.0);
     let is_fit = metrics.state.unfit.read().is_none() && metrics.commit.status().failure().is_none();
-    page.gauge("nacre_fit", "1 while the node is fit to serve clients, otherwise 0.").put(&[], flag(is_fit));
+    page.gauge("nacre_fit", "1 while the node is ready to serve clients, otherwise 0.").put(&[], flag(is_fit));
     store(metrics, page);
     disk(metrics, page);
     restore(metrics, page);
@@ -88,7 +88,7 @@ fn configurations(metrics: &NodeMetrics, page: &mut Page) {
     let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
     let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
     let quota = Quota::new(&metrics.state, metrics.commit.budget()).bytes;
-    page.gauge("nacre_configurations", "Current texts, beta texts, other variants and entries of the history.")
+    page.gauge("nacre_configurations", "Configurations, beta releases, other gray releases and history entries.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)
         .count(&[("kind", "variant")], usage.variants as u64)
@@ -124,7 +124,7 @@ fn backups(metrics: &NodeMetrics, page: &mut Page) {
     )
     .count(&[], report.checked_ms.unwrap_or_default() / 1_000);
     page.gauge("nacre_backup_latest_bytes", "Size of the latest backup.").count(&[], bytes);
-    page.gauge("nacre_backup_files", "Backups of this data folder that are kept.").count(&[], report.kept as u64);
+    page.gauge("nacre_backup_files", "Backups of this data directory that are kept.").count(&[], report.kept as u64);
 }
 
 fn restore(metrics: &NodeMetrics, page: &mut Page) {
@@ -202,17 +202,19 @@ fn push(metrics: &NodeMetrics, page: &mut Page) {
 
 fn health(metrics: &NodeMetrics, page: &mut Page) {
     let commands = metrics.commit.status().commands();
-    let mut verdicts = page
-        .counter("nacre_expiry_instances_total", "Instances whose health changed because of beats or missing beats.");
+    let mut verdicts = page.counter(
+        "nacre_expiry_instances_total",
+        "Instances whose health changed because of heartbeats or their absence.",
+    );
     for (kind, verdict) in [("turn_unhealthy", "unhealthy"), ("expire", "expired"), ("turn_healthy", "healthy")] {
         let changed = commands.iter().find(|(known, result, _)| *known == kind && *result == "changed");
         verdicts.count(&[("verdict", verdict)], changed.map_or(0, |(.., count)| *count));
     }
     drop(verdicts);
-    page.counter("nacre_paused_seconds_total", "Time during which the process was suspended or got no processor time.")
+    page.counter("nacre_paused_seconds_total", "Time during which the process was suspended or got no CPU time.")
         .put(&[], metrics.health.paused_ms() as f64 / 1e3);
     let (known, unknown) = metrics.traffic.beats();
-    page.counter("nacre_beats_total", "Beats by the code in their answer. 20404 means that the instance is unknown.")
+    page.counter("nacre_beats_total", "Heartbeats by the code in their answer. 20404 means an unknown instance.")
         .count(&[("code", "10200")], known)
         .count(&[("code", "20404")], unknown);
     page.counter("nacre_checks_skipped_total", "Health checks that nacre.health.allow-networks has prevented.")

@@ -58,8 +58,8 @@ impl Flags {
 /// Flags of `nacre serve` that fill an empty node.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct PreloadFlags {
-    /// Fill an empty node with the configurations in a folder, a ZIP file, an SQL dump or a backup. A node that has data
-    /// stays as it is
+    /// Fill an empty node with the configurations in a directory, a ZIP file, an SQL dump or a backup. A node that has
+    /// data stays as it is
     #[arg(long, value_name = "PATH", env = "NACRE_PRELOAD", value_parser = OsStringValueParser::new().map(PathBuf::from))]
     #[arg(help_heading = "Initial configurations")]
     pub(crate) preload: Option<PathBuf>,
