@@ -94,7 +94,7 @@ class Figures(NamedTuple):
         if self.saw_empty_list:
             parts.append("empty")
         if self.lost_only_listener:
-            parts.append("deaf")
+            parts[0] = "**listener lost**"
         return ", ".join(parts)
 
 
