@@ -10,18 +10,29 @@ use crate::source::{files, text};
 const INDEX: &str = "src/guide/README.md";
 /// The targets of named links in rustdoc.
 const LINKS: &str = "src/guide/links.md";
+const MODULES: &str = "src/guide.rs";
+const READMES: [&str; 4] = ["README.md", "benches/README.md", "conf/README.md", "tests/README.md"];
 
-/// Returns the file name and the text of each guide. The pages in `spec/` have an index of their own.
-fn guides() -> Vec<(String, String)> {
-    let mut all = Vec::new();
-    for file in files("src/guide") {
-        let name = file.trim_start_matches("src/guide/");
-        if name.ends_with(".md") && !name.contains('/') && file != INDEX && file != LINKS {
-            all.push((name.to_owned(), text(&file).expect("a readable guide")));
+/// Returns the module of each page that rustdoc shows, by the page's file.
+fn modules() -> BTreeMap<String, String> {
+    let included = Regex::new(r#"include_str!\("([^"]+)"\)\)\]\s+pub mod ([a-z_]+)"#).expect("a valid expression");
+    let map = text(MODULES).expect("the modules of the manual");
+    let pages = included.captures_iter(&map).map(|found| (resolve(MODULES, &found[1]), found[2].to_owned()));
+    pages.collect()
+}
+
+/// Returns the path in the repository to which a link in `file` leads.
+fn resolve(file: &str, target: &str) -> String {
+    let mut parts: Vec<&str> = file.split('/').collect();
+    parts.pop();
+    for part in target.split('/') {
+        if part == ".." {
+            parts.pop();
+        } else {
+            parts.push(part);
         }
     }
-    assert!(!all.is_empty(), "no guide was found");
-    all
+    parts.join("/")
 }
 
 /// Returns the lines `[name]: target` of a Markdown text, by their names.
@@ -44,7 +55,7 @@ fn links_in_the_readme_and_the_guides_lead_somewhere() {
     let link = Regex::new(r"(?:\]\(|^\[[^\]]+\]: )([^)\s#]*)(?:#([^)\s]+))?\)?").expect("a valid expression");
     let guides = files("src/guide").into_iter().filter(|file| !file.ends_with("links.md"));
     let mut faults = Vec::new();
-    for file in guides.chain(["README.md", "conf/README.md"].map(str::to_owned)) {
+    for file in guides.chain(READMES.map(str::to_owned)) {
         let own = text(&file).unwrap_or_default();
         let folder = std::path::Path::new(&file).parent().expect("a folder");
         for found in own.lines().flat_map(|line| link.captures_iter(line)) {
@@ -64,34 +75,51 @@ fn links_in_the_readme_and_the_guides_lead_somewhere() {
 }
 
 #[test]
-fn named_links_lead_to_the_same_place_in_markdown_and_in_rustdoc() {
-    let named_link = Regex::new(r"\]\[([a-z][a-z0-9 -]*)\]").expect("a valid expression");
+fn links_lead_to_the_same_place_in_markdown_and_in_rustdoc() {
+    let link = Regex::new(r"\]\[([a-z][a-z0-9 -]*)\]|\]\(([^)]+)\)").expect("a valid expression");
+    let modules = modules();
     let links = text(LINKS).expect("the targets for rustdoc");
     let in_rustdoc = definitions(&links);
+    let mut unused = in_rustdoc.clone();
     let mut faults = Vec::new();
-    for (guide, content) in guides() {
+    for page in modules.keys() {
+        let content = text(page).expect(page);
         let in_markdown = definitions(&content);
-        for found in named_link.captures_iter(&content) {
-            let name = &found[1];
-            let Some(target) = in_markdown.get(name) else {
-                faults.push(format!("{guide} doesn't define [{name}]"));
+        for found in link.captures_iter(&content) {
+            let name = found.get(1).map(|name| name.as_str());
+            let Some(target) = name.map_or_else(|| Some(&found[2]), |name| in_markdown.get(name).copied()) else {
+                faults.push(format!("{page} doesn't define {}", &found[0]));
                 continue;
             };
-            // A URL or a file in another folder has no module in rustdoc, so it needs no second target.
-            let Some((page, anchor)) = target.split_once(".md").filter(|_| !target.contains('/')) else { continue };
-            let wanted = format!("crate::guide::{}{anchor}", page.replace('-', "_"));
-            if in_rustdoc.get(name) != Some(&wanted.as_str()) {
-                faults.push(format!("{guide} needs this line in {LINKS}: [{name}]: {wanted}"));
+            // A URL or another file has no module in rustdoc, so it needs no second target.
+            let (file, anchor) = target.split_at(target.find('#').unwrap_or(target.len()));
+            let Some(module) = modules.get(&resolve(page, file)) else { continue };
+            let wanted = format!("crate::guide::{module}{anchor}");
+            match name {
+                Some(name) if in_rustdoc.get(name) == Some(&wanted.as_str()) => drop(unused.remove(name)),
+                Some(name) => faults.push(format!("{page} needs this line in {LINKS}: [{name}]: {wanted}")),
+                None => faults.push(format!("{page} needs a name for its link to {target}")),
             }
         }
     }
-    report("A named link lacks its target. Define it at the end of its guide, and for rustdoc.", &faults);
+    faults.extend(unused.keys().map(|name| format!("no page uses [{name}] of {LINKS}")));
+    report("A link between pages needs a name. Define it at the end of its page, and for rustdoc.", &faults);
 }
 
 #[test]
-fn the_index_lists_every_guide() {
+fn the_index_and_rustdoc_have_every_page() {
     let index = text(INDEX).expect("the index of the manual");
-    let names = guides().into_iter().map(|(name, _)| name);
-    let missing: Vec<String> = names.filter(|name| !index.contains(&format!("]({name})"))).collect();
-    report(&format!("A guide is missing from {INDEX}. List it under the task that it helps with."), &missing);
+    let modules = modules();
+    let mut faults = Vec::new();
+    for file in files("src/guide").into_iter().filter(|file| file != INDEX && file != LINKS) {
+        let name = file.trim_start_matches("src/guide/");
+        let is_page = name.ends_with(".md") && !name.contains('/');
+        if is_page && !index.contains(&format!("]({name})")) {
+            faults.push(format!("{INDEX} lacks {name}"));
+        }
+        if is_page && name != "readme.zh.md" && !modules.contains_key(&file) {
+            faults.push(format!("{MODULES} lacks {name}"));
+        }
+    }
+    report("A page of the manual can't be found. List it under the task that it helps with.", &faults);
 }
