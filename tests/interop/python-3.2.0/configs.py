@@ -10,7 +10,7 @@ from v2.nacos import ConfigParam, NacosConfigService, NacosException
 from v2.nacos.common.constants import Constants
 
 # A health check that falls into the downtime makes the client connect a second time, and then it can forget a key
-# (src/guide/internals/spec/grpc.md, section 11). No server can prevent that. The clients of clients.py keep their health checks.
+# (spec/grpc.md, section 11). No server can prevent that. The clients of clients.py keep their health checks.
 Constants.KEEP_ALIVE_TIME_MILLS = 3_600_000
 
 
