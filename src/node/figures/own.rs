@@ -69,7 +69,7 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
     let (budget, given_way) = (metrics.commit.budget(), &metrics.state.given_way);
     let survey = budget.survey().unwrap_or_default();
     page.gauge("nacre_disk_capacity_bytes", "The node's own files plus the free space.").count(&[], survey.capacity());
-    page.gauge("nacre_disk_used_bytes", "The node's own files: its data, and damaged files that it keeps.")
+    page.gauge("nacre_disk_used_bytes", "Size of the node's files, by kind: data, or damaged-* files.")
         .count(&[("kind", "data")], survey.used)
         .count(&[("kind", "damaged")], survey.kept);
     page.gauge("nacre_disk_needed_bytes", "The capacity that the node needs without any history.")
