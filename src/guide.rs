@@ -8,6 +8,7 @@
 //! to lead to modules instead. These targets are in `links.md`. They come first, and in Markdown the first target of a
 //! name counts.
 
+// These two pages were released under their own paths, and are now part of other pages.
 #[doc(hidden)]
 pub use {configurations as variants, installing as systems};
 

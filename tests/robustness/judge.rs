@@ -1,5 +1,5 @@
 //! Checks a history against the rules in `tests/README.md`. The judge is a pure function, and knows nothing of
-//! nacre's insides. Every exception that it grants must be in that table.
+//! nacre's insides. Every exception that it grants must be among those rules.
 
 use std::fmt;
 
