@@ -14,6 +14,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -64,6 +65,13 @@ def other_tests() -> dict[str, str]:
 def server() -> None:
     """Builds only the program. `cargo build` would compile the dependencies anew, with fewer features."""
     build([*OPTIMIZED, "--test", "cli"])
+
+
+def last_release() -> None:
+    """Builds the old member for the robustness test, whose job has neither the time nor a network for that."""
+    # Without the git history this fails, and that test then counts as skipped.
+    command = [sys.executable, "-B", "-c", "import programs; programs.releases()[-1].program()"]
+    subprocess.run(command, cwd="tests/upgrade", check=False)
 
 
 def take_dependencies() -> None:

@@ -53,6 +53,9 @@ class Count:
     def __add__(self, other: Count) -> Count:
         return Count(self.passed + other.passed, self.failed + other.failed, self.skipped + other.skipped)
 
+    def __sub__(self, other: Count) -> Count:
+        return Count(self.passed - other.passed, self.failed - other.failed, self.skipped - other.skipped)
+
     def __str__(self) -> str:
         skipped = f", {self.skipped} skipped" if self.skipped else ""
         return f"{self.passed} passed, {self.failed} failed{skipped}"

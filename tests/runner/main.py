@@ -1,6 +1,8 @@
-"""Builds and runs parts of the tests: main.py [--short] PART... (started by tests/run, which has installed the tools).
+"""Builds and runs parts of the tests: main.py [--short] PART... (started by tests/run).
 
-With `--short`, nacre is not optimized, the tests of slow.txt are left out, and a script only runs a few of its items.
+The parts take *turns*. Each installs its tools and builds only when its turn comes, so the first result waits for no
+later part. With `--short`, all parts share one turn, nacre is not optimized, the tests of slow.txt are left out, and a
+script only runs a few of its items.
 `main.py --failed` repeats the failed jobs of the last run, with the same kind of build.
 """
 
@@ -11,7 +13,6 @@ import shutil
 import signal
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import builds
@@ -22,39 +23,36 @@ from job import Job, Result, can_isolate
 from report import Report, excerpt, say
 
 LOGS = builds.TARGET / "test-logs"
-# These parts are prepared after the others, because they use the dependencies and clients that were just built.
-LATE_PARTS = ("upgrade", "logins", "containers", "systems")
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+# The exit status after one of these signals.
+STOPPED = 130
 
 
-def prepare(part: str, chosen: list[str]) -> str | None:
-    """Downloads and builds what a script needs, because its jobs have no network. Returns the output of a failure."""
-    command = ["bash", f"tests/{part}/run", "--prepare", *chosen]
+def prepare(part: str, arguments: list[str], report: Report) -> None:
+    """Lets the script of a part download and build what it needs, because jobs have no network."""
+    command = ["bash", f"tests/{part}/run", "--prepare", *arguments]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
-    return done.stdout if done.returncode != 0 else None
+    if done.returncode != 0:
+        report.fail(f"{part} could not be prepared")
+        print(*excerpt(done.stdout), sep="\n")
 
 
 def build(names: list[str], scripts: dict[str, list[str]], is_short: bool, report: Report) -> dict[str, str]:
-    """Builds all that the parts need, and returns the programs of the Rust tests."""
+    """Installs and builds all that the parts need, and returns the programs of the Rust tests."""
     programs: dict[str, str] = {}
-    with ThreadPoolExecutor() as pool:
-        # The downloads go on during the build.
-        prepared = {part: pool.submit(prepare, part, scripts[part]) for part in scripts if part not in LATE_PARTS}
-        with report.step("copy the shared build of the dependencies"):
-            builds.take_dependencies()
-        with report.step("build the program and the tests"):
-            if is_short:
-                programs = builds.plain_tests()
-            elif "rust" in names:
-                programs = builds.unit_tests() | builds.other_tests()
-            elif scripts:
-                builds.server()
-        with report.step("download and build clients, earlier releases and programs for other systems"):
-            faults = {part: future.result() for part, future in prepared.items()}
-            faults |= {part: prepare(part, scripts[part]) for part in LATE_PARTS if part in scripts}
-    for part, output in faults.items():
-        if output is not None:
-            report.fail(f"{part} could not be prepared")
-            print(*excerpt(output), sep="\n")
+    with report.step("install and build"):
+        # The script names each tool that it can't install, and the tests that need it are skipped.
+        subprocess.run(["bash", "tests/runner/tools", *(["--short"] if is_short else []), *names], check=False)
+        builds.take_dependencies()
+        if is_short:
+            programs = builds.plain_tests()
+        elif "rust" in names:
+            programs = builds.unit_tests() | builds.other_tests()
+            builds.last_release()
+        elif scripts:
+            builds.server()
+        for part, chosen in scripts.items():
+            prepare(part, chosen, report)
     return programs
 
 
@@ -86,16 +84,24 @@ def run_jobs(tests: list[Job], background: list[Job], logs: Path, failures: Fail
         failures.note(result, LOGS)
         report.note(result)
 
-    if not can_isolate():
-        say("without root on Linux, the tests share the network of this machine")
     quiet = parts.read_list("quiet.txt")
-    with report.step("run the tests side by side, and the linters"):
+    with report.step("run the jobs"):
         together = lanes.Lane((job for job in tests if not parts.is_quiet(job, quiet)), lanes.WhileIdle())
         lanes.run([together, lanes.Lane(background, lanes.one_at_a_time)], logs, note)
-    with report.step("run the tests that have limits on times"):
-        alone = lanes.Lane((job for job in tests if parts.is_quiet(job, quiet)), lanes.one_at_a_time)
-        lanes.run([alone], logs, note)
+    if alone := [job for job in tests if parts.is_quiet(job, quiet)]:
+        with report.step("run the quiet lane"):
+            lanes.run([lanes.Lane(alone, lanes.one_at_a_time)], logs, note)
     Path(logs, "times.tsv").write_text(report.table())
+
+
+def take_turns(names: list[str], only: set[str] | None, logs: Path, failures: Failures, report: Report) -> None:
+    if not can_isolate():
+        say("without root on Linux, the tests share the network of this machine")
+    turns = {"the short tier": names} if failures.is_short else {name: [name] for name in names}
+    for title, turn in turns.items():
+        with report.turn(title):
+            tests, background = make_jobs(turn, failures.is_short, only, report)
+            run_jobs(tests, background, logs, failures, report)
     if failures.jobs:
         say("`bash tests/run failed` repeats the jobs that have failed")
 
@@ -109,12 +115,10 @@ def run(names: list[str], is_short: bool, report: Report) -> None:
     make_empty(LOGS)
     failures = Failures(names, is_short)
     failures.save(LOGS)
-    tests, background = make_jobs(names, is_short, None, report)
-    run_jobs(tests, background, LOGS, failures, report)
+    take_turns(names, None, LOGS, failures, report)
     failures.is_complete = not report.faults
     failures.save(LOGS)
-    with report.step("share the build of the dependencies"):
-        builds.share_dependencies()
+    builds.share_dependencies()
 
 
 def repeat(report: Report) -> None:
@@ -124,20 +128,23 @@ def repeat(report: Report) -> None:
         report.fail(f"there is nothing to repeat, because {LOGS} has no record of a run")
         return
     if not failures.is_complete:
-        report.fail("the last run was interrupted or had a fault outside of its jobs, so it has to run again in full")
+        report.fail("the last run was stopped or had a fault outside of its jobs, so its remaining parts have to run")
     if not failures.jobs:
         say("the last run has left no failed job")
         return
     for name, value in failures.variables.items():
         os.environ.setdefault(name, value)
-    wanted = set(failures.jobs)
-    tests, background = make_jobs(failures.failed_parts(), failures.is_short, wanted, report)
     # The first output stays, because it may be the only evidence of a rare fault.
     logs = LOGS / "repeated"
     make_empty(logs)
-    run_jobs(tests, background, logs, failures, report)
+    take_turns(failures.failed_parts(), set(failures.jobs), logs, failures, report)
     for name in sorted(set(failures.jobs) - {result.name for result in report.results if result.fault}):
         report.fail(f"{name}: the job was skipped or no longer exists, so it has not passed")
+
+
+def remaining_parts(arguments: list[str], report: Report) -> list[str]:
+    """Returns the parts that have not passed. The short tier and a repetition run no whole parts."""
+    return [] if arguments[0].startswith("--") else [name for name in arguments if not report.has_passed(name)]
 
 
 def main(arguments: list[str]) -> int:
@@ -149,11 +156,22 @@ def main(arguments: list[str]) -> int:
             run([name for name in arguments if name != "--short"], "--short" in arguments, report)
     except builds.BuildError as error:
         report.fail(f"the build has failed: {error}")
-    return report.finish()
+    except KeyboardInterrupt:
+        report.fail("the run was stopped")
+        report.finish(remaining_parts(arguments, report))
+        return STOPPED
+    return report.finish(remaining_parts(arguments, report))
+
+
+def stop(*_: object) -> None:
+    """Ends the run by way of an exception, because the jobs have process groups of their own and get no signal."""
+    # A second signal would leave jobs running. `timeout` sends one to its child, and another to its process group.
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    raise KeyboardInterrupt
 
 
 if __name__ == "__main__":
-    # The jobs have process groups of their own, so a signal must end them by way of an exception.
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit(130))
+    for number in SIGNALS:
+        signal.signal(number, stop)
     sys.exit(main(sys.argv[1:]))

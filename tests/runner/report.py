@@ -6,7 +6,8 @@ import contextlib
 import os
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from job import Count, Result, read
 
@@ -45,16 +46,50 @@ def print_times(title: str, rows: list[tuple[str, float, float]]) -> None:
         print(f"{took_s:7.1f} s  {used_s:7.1f} s  {name}")
 
 
+@dataclass(frozen=True)
+class Turn:
+    """The result of one part, or of the short tier. The time includes its builds."""
+
+    title: str
+    count: Count
+    took_s: float
+
+    def __str__(self) -> str:
+        verdict = "FAIL" if self.count.failed else "PASS" if self.count.passed else "SKIP"
+        minutes, seconds = divmod(round(self.took_s), 60)
+        return f"{verdict} {self.title}: {self.count}, in {minutes} min {seconds} s"
+
+
 class Report:
     def __init__(self) -> None:
         self.began = time.monotonic()
         self.results: list[Result] = []
         self.steps: list[tuple[str, float, float]] = []
         self.faults: list[str] = []
+        self.turns: list[Turn] = []
+        # The title of the turn that has begun last.
+        self.title = ""
+
+    @contextlib.contextmanager
+    def turn(self, title: str) -> Iterator[None]:
+        """Ends a turn with the line of its result. One that is cut short has no result."""
+        self.title = title
+        began = time.monotonic()
+        before = self.total()
+        yield
+        self.turns.append(Turn(title, self.total() - before, time.monotonic() - began))
+        say(str(self.turns[-1]))
+
+    def has_passed(self, title: str) -> bool:
+        return any(turn.title == title and not turn.count.failed for turn in self.turns)
+
+    def total(self) -> Count:
+        return sum((result.count for result in self.results), Count(failed=len(self.faults)))
 
     @contextlib.contextmanager
     def step(self, name: str) -> Iterator[None]:
-        """Measures a step of the run, such as a build."""
+        """Measures a step of a turn, such as its build."""
+        name = f"{self.title}: {name}"
         say(name)
         began = time.monotonic()
         used_s = processor_s()
@@ -83,8 +118,8 @@ class Report:
         """Returns a line for each job, with its duration and its processor time in seconds."""
         return "".join(f"{one.took_s:.2f}\t{one.processor_s:.2f}\t{one.name}\n" for one in self.results)
 
-    def finish(self) -> int:
-        """Prints the summary, and returns the exit status of the run."""
+    def finish(self, remaining: Sequence[str] = ()) -> int:
+        """Prints the summary with the command for the `remaining` parts, and returns the exit status of the run."""
         jobs = [(one.name, one.took_s, one.processor_s) for one in self.results]
         print_times("the longest jobs", sorted(jobs, key=lambda job: -job[1])[:SHOWN_JOBS])
         # Processor time decides how long a run takes, because other jobs run while one waits.
@@ -93,6 +128,10 @@ class Report:
         print_times("the steps of the run", [*self.steps, whole])
         for fault in [*self.faults, *(f"{one.name}: {one.fault}" for one in self.results if one.fault)]:
             say(f"FAIL {fault}")
-        total = sum((result.count for result in self.results), Count(failed=len(self.faults)))
+        for turn in self.turns:
+            say(str(turn))
+        if remaining:
+            say(f"for the parts that have not passed, run: bash tests/run {' '.join(remaining)}")
+        total = self.total()
         print(total, flush=True)
         return 1 if total.failed else 0

@@ -1,9 +1,10 @@
-"""Tests `tests/run failed`. The builds are left out, and each job is replaced by a line of shell."""
+"""Tests the turns of a run, and `tests/run failed`. Nothing is built, and each job is replaced by a line of shell."""
 
 import contextlib
 import dataclasses
 import io
 import os
+import re
 import tempfile
 import unittest
 from pathlib import Path
@@ -18,7 +19,7 @@ from job import Job, Running, count_one
 QUIET = "it a_second_signal_ends_at_once"
 
 
-class Repetition(unittest.TestCase):
+class Runs(unittest.TestCase):
     def setUp(self):
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
@@ -33,6 +34,7 @@ class Repetition(unittest.TestCase):
     def play(self, arguments, failing=(), otherwise="true", interrupted_at=None, **variables):
         """Returns the exit status of a run, and the names of the jobs that it has begun."""
         begun = set()
+        self.output = io.StringIO()
 
         def begin(job, logs):
             if job.name == interrupted_at:
@@ -42,9 +44,50 @@ class Repetition(unittest.TestCase):
             return Running(dataclasses.replace(job, command=command, count=count_one, is_isolated=False), logs)
 
         environment = mock.patch.dict(os.environ, {"PATH": os.environ["PATH"], **variables}, clear=True)
-        with environment, mock.patch.object(lanes, "Running", begin), contextlib.redirect_stdout(io.StringIO()):
+        with environment, mock.patch.object(lanes, "Running", begin), contextlib.redirect_stdout(self.output):
             return main.main(arguments.split()), begun
 
+    def lines(self):
+        """Returns the output so far, without the times of the turns."""
+        return re.sub(r", in \d+ min \d+ s", "", self.output.getvalue()).splitlines()
+
+
+class Turns(Runs):
+    def test_a_part_is_built_after_the_result_of_the_one_before(self):
+        self.build.side_effect = lambda names, *_: print("built", *names)
+        self.assertEqual(self.play("rust proxies")[0], 0)
+        rust = "== PASS rust: 5 passed, 0 failed"
+        proxies = "== PASS proxies: 2 passed, 0 failed"
+        told = [line for line in self.lines() if line.startswith("built") or "passed" in line]
+        self.assertEqual(told, ["built rust", rust, "built proxies", proxies, rust, proxies, "7 passed, 0 failed"])
+
+    def test_the_short_tier_has_one_turn(self):
+        self.play("--short kits rust")
+        self.build.assert_called_once_with(["kits", "rust"], {"kits": ["source"]}, True, mock.ANY)
+
+    def test_a_stopped_run_says_what_has_passed_and_how_to_go_on(self):
+        status, _ = self.play("rust upgrade proxies kits", {"upgrade single"}, interrupted_at="proxies nginx")
+        summary = [
+            "== PASS rust: 5 passed, 0 failed",
+            "== FAIL upgrade: 2 passed, 1 failed",
+            "== for the parts that have not passed, run: bash tests/run upgrade proxies kits",
+            "7 passed, 2 failed",
+        ]
+        self.assertEqual((status, self.lines()[-4:]), (130, summary))
+
+    def test_a_part_whose_build_has_not_succeeded_remains(self):
+        endings = [(builds.BuildError, 1), (KeyboardInterrupt, 130), (lambda *given: given[-1].fail("no client"), 1)]
+        for ending, status in endings:
+            self.build.side_effect = ending
+            self.assertEqual(self.play("proxies kits")[0], status)
+            self.assertRegex(self.lines()[-2], "bash tests/run proxies kits$")
+
+    def test_a_part_that_is_skipped_is_not_shown_as_passed(self):
+        self.play("proxies", otherwise="echo 'SKIPPED: no root'")
+        self.assertEqual(self.lines()[-2], "== SKIP proxies: 0 passed, 0 failed, 2 skipped")
+
+
+class Repetition(Runs):
     def test_the_failed_jobs_of_all_lanes_are_repeated_until_they_pass(self):
         failing = {"proxies nginx", "it b", QUIET, "lint ruff", "examples in the documentation"}
         self.assertEqual(self.play("proxies kits rust lint", failing)[0], 1)
@@ -66,7 +109,7 @@ class Repetition(unittest.TestCase):
 
     def test_a_job_stays_listed_while_it_is_not_run(self):
         self.play("rust", {"it a"})
-        self.assertRaises(KeyboardInterrupt, self.play, "--failed", interrupted_at="it a")
+        self.assertEqual(self.play("--failed", interrupted_at="it a"), (130, set()))
         self.assertEqual(self.play("--failed", otherwise="echo 'SKIPPED: no root'"), (1, {"it a"}))
         with mock.patch.object(main, "build", side_effect=builds.BuildError):
             self.assertEqual(self.play("--failed"), (1, set()))
@@ -79,5 +122,5 @@ class Repetition(unittest.TestCase):
         with mock.patch.object(main, "build", side_effect=builds.BuildError):
             self.play("rust")
         self.assertEqual(self.play("--failed"), (1, set()))
-        self.assertRaises(KeyboardInterrupt, self.play, "rust", {"it a"}, interrupted_at=QUIET)
+        self.assertEqual(self.play("rust", {"it a"}, interrupted_at=QUIET)[0], 130)
         self.assertEqual(self.play("--failed"), (1, {"it a"}))
