@@ -19,7 +19,10 @@ import nodes
 from nodes import LIMIT_S, that
 
 COMPILER = "x86_64-w64-mingw32-gcc"
-TOOLS = ("wine", "wineboot", "wineserver", COMPILER)
+TOOLS = ("wine", "wineboot", "wineserver", "setarch", COMPILER)
+# Linux puts the heap of Debian's Wine at a random address, and in about one of 3,000 starts it covers a page that
+# Windows has at a fixed one. Wine then ends with status 1. This turns the randomness off, also for all child processes.
+FIXED_ADDRESSES = ("setarch", "--addr-no-randomize")
 # Rust's standard library takes its random numbers from this function, whose library Wine 8 lacks.
 RANDOM_LIBRARY = """
 #include <windows.h>
@@ -72,8 +75,9 @@ class Wine:
         """Runs a command of Wine itself. The services that it starts would keep a pipe open, so it gets a file."""
         log = self.folder / "wine.txt"
         with log.open("w") as output:
-            variables = {**plain_variables(), **self.variables}
-            done = subprocess.run(command, env=variables, stdout=output, stderr=output, timeout=BOOT_LIMIT_S)
+            variables = {**plain_variables(), **self.variables, "WINEDEBUG": "-all,err+all"}
+            fixed = [*FIXED_ADDRESSES, *command]
+            done = subprocess.run(fixed, env=variables, stdout=output, stderr=output, timeout=BOOT_LIMIT_S)
         that(done.returncode == 0 or not check, f"{command} has ended with {done.returncode}: {log.read_text()}")
 
     def boot(self):
@@ -106,7 +110,7 @@ class Wine:
         script = Path(tempfile.mkdtemp(dir=self.folder), program.stem)
         starts(script).touch()
         variables = [f"{name}={value}" for name, value in self.variables.items()]
-        command = shlex.join(["env", *variables, "wine", str(program)])
+        command = shlex.join(["env", *variables, *FIXED_ADDRESSES, "wine", str(program)])
         script.write_text(f'#!/bin/sh\necho $$ >>{shlex.quote(str(starts(script)))}\nexec {command} "$@"\n')
         script.chmod(0o755)
         return script
