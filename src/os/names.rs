@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 /// Whether `a/b/..` leads to `a` even if `b` doesn't exist.
 pub(crate) const RESOLVES_DOTS_AS_TEXT: bool = cfg!(windows);
+/// Whether a file that one program has open can be removed by another, however it was opened.
+pub(crate) const CAN_REMOVE_OPEN_FILES: bool = !cfg!(windows);
 /// How long the rename of a folder waits for open files. Only starts and tools do that, and they fail otherwise.
 const FOLDER_PATIENCE: Duration = Duration::from_secs(10);
 /// How long other changes wait. A running node makes them, and can try again later.
