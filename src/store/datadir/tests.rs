@@ -1,9 +1,11 @@
 //! Tests of the table of names, and of what a `DataDir` does with each of its rows.
 
+#[cfg(unix)]
 use std::io::Write;
 
 use super::layout::{GENERATION, Kind};
 use super::*;
+#[cfg(unix)]
 use crate::store::{Options, Store};
 
 fn example(kind: &Kind) -> Name {
@@ -16,6 +18,7 @@ fn plant(dir: &Path, name: &Name) {
     fs::write(dir.join(name), "theirs").unwrap();
 }
 
+#[cfg(unix)]
 fn open_store(dir: &Path) -> Store {
     let (mut store, _) = Store::open(Options::new(dir), 1, &mut drop, &|_| {}).unwrap();
     store.start_generation(&mut std::iter::empty()).unwrap();
