@@ -75,8 +75,17 @@ struct Archive {
 }
 
 /// Returns the commit and the level of each release, the latest first. The unreleased data follow.
+///
+/// With the variable `OLDEST_AND_LATEST`, it only returns these two releases. That is for Wine, where a start is slow.
 fn releases() -> impl Iterator<Item = &'static str> {
-    include_str!("../upgrade/releases").lines().rev().filter(|line| !line.starts_with('#')).chain(UNRELEASED)
+    let mut lines: Vec<_> = include_str!("../upgrade/releases").lines().rev().collect();
+    lines.retain(|line| !line.starts_with('#'));
+    if std::env::var_os("OLDEST_AND_LATEST").is_some() {
+        lines.drain(1..lines.len() - 1);
+    } else {
+        lines.extend(UNRELEASED);
+    }
+    lines.into_iter()
 }
 
 /// Unpacks the archive with this name for each release.
@@ -266,6 +275,8 @@ fn a_journal_keeps_its_entries_and_its_lists() {
     let checked = with_journal.map(|archive| {
         let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
         let token = archive.check_logins(&server);
+        // A node doesn't wait for its journal to open, which takes over a dozen syncs. A query only waits for 3 s.
+        wait_until(LIMIT, "the journal is open", || reread(&server, &token, "/nacos/v1/journal").map(drop));
         let entries =
             |query: &str| reread(&server, &token, &format!("/nacos/v1/journal?{query}")).unwrap()["entries"].take();
         let query = "kind=instance&pageSize=1&after=0";

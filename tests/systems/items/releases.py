@@ -1,6 +1,6 @@
-"""Opens the stored data of every release, and compares the answers with those that the release has given.
+"""Opens the stored data of the oldest and the latest release, and compares the answers with theirs.
 
-The oldest data have format 1, so the node converts them.
+The oldest data have format 1, so the node converts them. The part `rust` opens those of every release on Linux.
 """
 
 from harness import against_windows
