@@ -3,7 +3,8 @@
   source   the kit for pytest, installed from a git repository, with NACRE_PROGRAM
   wheel    the wheel of conf/release, also with a real client for gRPC and the examples of the guide
   jar      the JAR of conf/release: with JUnit alone and the example of the guide, with Spring Boot, and in the example
-  others   the guide's examples for Go and Node.js, and the versions of crates in an application that embeds a node
+  others   the guide's examples for Go and Node.js
+  crates   the versions of crates in an application that embeds a node; needs the network
 """
 
 import argparse
@@ -143,14 +144,14 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server-bin", type=Path, default=TARGET / "debug/nacre")
     parser.add_argument("--prepare", action="store_true", help="only download")
-    parser.add_argument("items", nargs="*", default=[*PACKAGES, "jar", "others"])
+    parser.add_argument("items", nargs="*", default=[*PACKAGES, "jar", *others.ITEMS])
     flags = parser.parse_args()
-    if unknown := set(flags.items) - {*PACKAGES, "jar", "others"}:
+    if unknown := set(flags.items) - {*PACKAGES, "jar", *others.ITEMS}:
         parser.error(f"no such item: {unknown.pop()}")
     count = Counter()
     for item in flags.items:
-        if item == "others":
-            count += Counter() if flags.prepare else others.test(flags.server_bin.resolve())
+        if item in others.ITEMS:
+            count += Counter() if flags.prepare else others.test(item, flags.server_bin.resolve())
             continue
         if item != "source" and not shutil.which("mvn"):
             print(f"{item} needs Maven")

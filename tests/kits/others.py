@@ -10,6 +10,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+ITEMS = ["others", "crates"]
 ROUTE = "/nacos/v1/ns/instance?serviceName=orders&ip=127.0.0.1&port=8080"
 # Each example has its command, an application that registers once, and the code that makes it do so again and again.
 EXAMPLES = {
@@ -52,13 +53,17 @@ def resolution(work, crate, version):
     return code == 0 and not re.search(r"Adding (nacos-sdk|tokio) \S+ \(available", output), output
 
 
-def test(program):
-    cases = [(EXAMPLES[name][0][0], example, (program, name, alive)) for name in EXAMPLES for alive in (True, False)]
-    cases += [("cargo", resolution, user) for user in USERS_OF_SQLITE]
+def test(item, program):
+    if item == "crates":
+        cases = [("cargo", resolution, user) for user in USERS_OF_SQLITE]
+    else:
+        cases = [
+            (EXAMPLES[name][0][0], example, (program, name, alive)) for name in EXAMPLES for alive in (True, False)
+        ]
     count = Counter()
     for tool, check, arguments in cases:
         if not shutil.which(tool):
-            print(f"others needs {tool}")
+            print(f"{item} needs {tool}")
             count["failed" if os.environ.get("CI") == "true" else "skipped"] += 1
             continue
         with tempfile.TemporaryDirectory() as work:

@@ -28,9 +28,9 @@ SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 STOPPED = 130
 
 
-def prepare(part: str, arguments: list[str], report: Report) -> None:
+def prepare(part: str, chosen: list[str], report: Report) -> None:
     """Lets the script of a part download and build what it needs, because jobs have no network."""
-    command = ["bash", f"tests/{part}/run", "--prepare", *arguments]
+    command = ["bash", f"tests/{part}/run", "--prepare", *chosen]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
     if done.returncode != 0:
         report.fail(f"{part} could not be prepared")

@@ -21,6 +21,8 @@ SCRIPT_LIMIT_S = float(os.environ.get("TEST_LIMIT_S", 1200))
 SHORT_ITEMS = {"interop": ["python-0.1.17", "python-3.2.0"], "kits": ["source"]}
 # These jobs run in the quiet lane too. The stack `faults` measures times, and has 36 clients running at once.
 QUIET_SCRIPTS = {"interop faults"}
+# These jobs keep the network of the machine, because they ask for the newest versions of packages. They start no node.
+ONLINE_SCRIPTS = {"kits crates"}
 # The cores that a heavy job needs, by the first pattern that matches its name.
 WEIGHTS = {
     # These run Wine. The kits start JVMs under it.
@@ -68,7 +70,7 @@ def items(part: str) -> list[str]:
         return sorted(file.stem.removeprefix("test_") for file in Path("tests/containers").glob("test_*.py"))
     if part == "upgrade":
         return ["cluster", "single", "scripts"]
-    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others"]}[part]
+    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others", "crates"]}[part]
 
 
 def has_commands(guide: str) -> bool:
@@ -89,7 +91,8 @@ def script_jobs(part: str, chosen: list[str]) -> list[Job]:
     jobs = []
     for item in chosen:
         name = job_name(part, item)
-        jobs.append(Job(name, [*script, item], SCRIPT_LIMIT_S, count_script, weight=weight_of(name)))
+        is_isolated = name not in ONLINE_SCRIPTS
+        jobs.append(Job(name, [*script, item], SCRIPT_LIMIT_S, count_script, is_isolated, weight_of(name)))
     return jobs
 
 
