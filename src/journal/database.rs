@@ -23,7 +23,6 @@ use super::lists::Services;
 use super::{Memo, alive};
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
-use crate::os::names::CAN_REMOVE_OPEN_FILES;
 use crate::os::rights::WithMode;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{JOURNAL, JOURNAL_SHM, JOURNAL_WAL};
@@ -208,11 +207,8 @@ impl Database {
         if is_new {
             connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
         }
-        // On Windows, SQLite keeps a persistent log open. Another program could then not commit, because it does that
-        // by removing the log, and its unfinished transaction would lock all readers out.
-        connection.pragma_update(None, "journal_mode", if CAN_REMOVE_OPEN_FILES { "PERSIST" } else { "DELETE" })?;
         connection.execute_batch(
-            "PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
+            "PRAGMA journal_mode = PERSIST; PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
              PRAGMA cache_size = -512; PRAGMA cache_spill = 2500; PRAGMA journal_size_limit = 200000;
              PRAGMA temp_store = MEMORY;",
         )?;
@@ -226,6 +222,7 @@ impl Database {
             let last_reader = connect(dir, true, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
             database.place =
                 Some(Place { dir: dir.to_owned(), identity: files::identity(dir), changed: None, last_reader });
+            database.close_log();
         }
         Ok(database)
     }

@@ -187,3 +187,20 @@ fn a_change_after_another_program_has_emptied_the_tables_is_whole() {
         assert_eq!(other.query_row(joined, [], |row| row.get(0)), Ok(1));
     }
 }
+
+#[test]
+fn each_transaction_keeps_the_rollback_log_and_lets_another_program_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut database = Database::open(Some(folder.path())).unwrap();
+    let other = rusqlite::Connection::open(folder.path().join(JOURNAL)).unwrap();
+    for is_committed in [true, false, true] {
+        change(&mut database, 1);
+        if is_committed {
+            database.commit(Duration::ZERO).unwrap();
+        } else {
+            database.release();
+        }
+        assert!(folder.path().join("journal.db-journal").exists());
+        other.execute_batch("CREATE INDEX mine ON entries (action); DROP INDEX mine").unwrap();
+    }
+}

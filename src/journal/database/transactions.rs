@@ -10,6 +10,7 @@ use rusqlite::{ErrorCode, Result};
 use super::{Cache, Database, READER_WAIT, failure};
 use crate::journal::backlog::{Backlog, Step};
 use crate::os::files::change_time;
+use crate::os::names::CAN_REMOVE_OPEN_FILES;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{JOURNAL, JOURNAL_BACKLOG};
 
@@ -117,6 +118,22 @@ impl Database {
         // After some errors, SQLite has ended the transaction by itself.
         let _ = self.run("ROLLBACK", []);
         let _ = self.connection.busy_timeout(READER_WAIT);
+        self.close_log();
+    }
+
+    /// Closes the rollback log after a transaction, because other programs commit by removing it. SQLite does that by
+    /// itself, except on Windows.
+    ///
+    /// Switching the log off closes it, and the exclusive mode keeps its file. The node must not remove that: while
+    /// anybody looks at a removed log, Windows may keep it, and SQLite then takes it for an unfinished transaction.
+    pub(super) fn close_log(&self) {
+        if CAN_REMOVE_OPEN_FILES || self.place.is_none() || self.check_place().is_err() {
+            return;
+        }
+        for pragma in ["locking_mode=EXCLUSIVE", "journal_mode=OFF", "journal_mode=PERSIST", "locking_mode=NORMAL"] {
+            // The last two must run in any case, and a log that stays open does the node no harm.
+            let _ = self.connection.execute_batch(&format!("PRAGMA {pragma}"));
+        }
     }
 
     /// Unlocks the file, if the backlog can repeat what that undoes.
@@ -141,6 +158,7 @@ impl Database {
         let committed = self.run("COMMIT", []);
         self.connection.busy_timeout(if committed.is_ok() { READER_WAIT } else { Duration::ZERO })?;
         committed?;
+        self.close_log();
         self.cache.is_open = false;
         if self.cache.subjects.len().max(self.cache.services.len()) > MAX_CACHED {
             self.cache = Cache::default();
