@@ -7,6 +7,7 @@ mod layout;
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 use std::thread;
@@ -240,7 +241,13 @@ impl Server {
     pub(crate) fn term(&mut self) -> ExitStatus {
         // Wine ends a program at once on SIGTERM, and hands it SIGINT as Ctrl-C.
         self.signal(if std::env::var_os(OTHER_PROGRAM).is_some() { "INT" } else { "TERM" });
-        self.wait_end(STOP_TIMEOUT)
+        let status = self.wait_end(STOP_TIMEOUT);
+        // Wine 8 itself sometimes gets SIGSEGV at the very end, see `wait_stopped` in tests/systems/wine.py.
+        let has_wine_crashed = is_under_wine() && status.signal() == Some(11);
+        if has_wine_crashed && self.log().trim_end().ends_with("nacre::node: stopped") {
+            return ExitStatus::default();
+        }
+        status
     }
 
     /// Waits until the process ends and returns its exit status.
@@ -364,6 +371,11 @@ impl Drop for Server {
             );
         }
     }
+}
+
+/// Whether `tests/systems` has started these tests, with the program for Windows.
+pub(crate) fn is_under_wine() -> bool {
+    std::env::var_os("UNDER_WINE").is_some()
 }
 
 /// Waits until these nodes are all members of their cluster, and each says that it is settled: it has a leader, all

@@ -21,7 +21,7 @@ use crate::files::{contents, copy_folder};
 use crate::grpc::client::Client;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
-use crate::server::Server;
+use crate::server::{Server, is_under_wine};
 use crate::wait::wait_until;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -76,11 +76,11 @@ struct Archive {
 
 /// Returns the commit and the level of each release, the latest first. The unreleased data follow.
 ///
-/// With the variable `OLDEST_AND_LATEST`, it only returns these two releases. That is for Wine, where a start is slow.
+/// Each start is slow under Wine, so there it only returns the latest and the oldest release.
 fn releases() -> impl Iterator<Item = &'static str> {
     let mut lines: Vec<_> = include_str!("../upgrade/releases").lines().rev().collect();
     lines.retain(|line| !line.starts_with('#'));
-    if std::env::var_os("OLDEST_AND_LATEST").is_some() {
+    if is_under_wine() {
         lines.drain(1..lines.len() - 1);
     } else {
         lines.extend(UNRELEASED);
@@ -261,7 +261,8 @@ fn assert_single_node_opens_whole(name: &str, max_downtime_ms: u64) {
         compare(&server, token, &subscribers).unwrap();
         reread(&server, token, &written).unwrap();
         archive.check_logins(&server);
-        assert!(server.term().success());
+        let status = server.term();
+        assert!(status.success(), "{status}");
         archive.assert_old_files_stay(0, &server);
     }
 }

@@ -41,7 +41,7 @@ def against_windows(place, *beginnings):
     for beginning in beginnings:
         that(any(name.startswith(beginning) for name in names), f"tests/it has no test {beginning}")
     chosen = [name for name in names if name.startswith(beginnings)]
-    variables = {"TEST_PROGRAM": str(place.windows), "OLDEST_AND_LATEST": "1"}
+    variables = {"TEST_PROGRAM": str(place.windows), "UNDER_WINE": "1"}
     count = run_tests(program, ["--exact", "--test-threads=2", *chosen], variables)
     that(starts(place.windows).read_text(), "the tests have not started the program for Windows")
     return count
