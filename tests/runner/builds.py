@@ -68,7 +68,7 @@ def server() -> None:
 
 
 def last_release() -> None:
-    """Builds the old member for the robustness test, whose job has neither the time nor a network for that."""
+    """Builds the last release, which the robustness test runs. Its job has neither the time nor a network to build."""
     # Without the git history this fails, and that test then counts as skipped.
     command = [sys.executable, "-B", "-c", "import programs; programs.releases()[-1].program()"]
     subprocess.run(command, cwd="tests/upgrade", check=False)

@@ -143,7 +143,7 @@ def repeat(report: Report) -> None:
 
 
 def remaining_parts(arguments: list[str], report: Report) -> list[str]:
-    """Returns the parts that have not passed. The short tier and a repetition run no whole parts."""
+    """Returns the parts that have not passed, or none for `--short` and `--failed`, which only run some jobs."""
     return [] if arguments[0].startswith("--") else [name for name in arguments if not report.has_passed(name)]
 
 

@@ -121,17 +121,18 @@ impl Database {
         self.close_log();
     }
 
-    /// Closes the rollback log after a transaction, because other programs commit by removing it. SQLite does that by
-    /// itself, except on Windows.
+    /// Closes the rollback log, which SQLite keeps open between transactions on Windows. Another program commits by
+    /// removing that file, so it would fail.
     ///
-    /// Switching the log off closes it, and the exclusive mode keeps its file. The node must not remove that: while
-    /// anybody looks at a removed log, Windows may keep it, and SQLite then takes it for an unfinished transaction.
+    /// `journal_mode=OFF` closes the log, and would also remove it without `locking_mode=EXCLUSIVE`. The file must
+    /// stay, because Windows may delay a removal while any handle is open. With `journal_mode=DELETE`, SQLite would
+    /// find such a log again and undo its commit.
     pub(super) fn close_log(&self) {
         if CAN_REMOVE_OPEN_FILES || self.place.is_none() || self.check_place().is_err() {
             return;
         }
         for pragma in ["locking_mode=EXCLUSIVE", "journal_mode=OFF", "journal_mode=PERSIST", "locking_mode=NORMAL"] {
-            // The last two must run in any case, and a log that stays open does the node no harm.
+            // The last two restore the usual modes, so they run even after an error. An open log does the node no harm.
             let _ = self.connection.execute_batch(&format!("PRAGMA {pragma}"));
         }
     }
