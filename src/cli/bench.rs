@@ -4,7 +4,7 @@
 //!
 //! | part | what it measures |
 //! |---|---|
-//! | `persistence` | the cost of each durability mode compared with `off`, and what it buys in a restart |
+//! | `persistence` | the cost of each durability mode compared with `off`, what it buys in a restart, and the cost of the journal |
 //! | `rates` | requests per second, latencies, processor time and written bytes |
 //! | `restarts` | time to start again, memory and disk space, with several numbers of instances |
 //! | `large_service` | registrations and list requests in a service with many instances |
@@ -38,7 +38,7 @@ use serde::Serialize;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-use self::server::Server;
+use self::server::{Journal, Server};
 use crate::cli::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
 use crate::cli::exit::Verdict;
 use crate::cli::loadgen::fleet::{Fleet, MAX_INSTANCES};
@@ -58,8 +58,18 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RATE: f64 = 400_000.0;
 
 /// The columns that judge one measurement by another. A quick run is too noisy for them.
-const COMPARISONS: [&str; 9] =
-    ["of off", "of bare", "bare over it", "lowest", "highest", "95 % interval", "added ms", "ratio", "goal"];
+const COMPARISONS: [&str; 10] = [
+    "of off",
+    "of memory",
+    "of bare",
+    "bare over it",
+    "lowest",
+    "highest",
+    "95 % interval",
+    "added ms",
+    "ratio",
+    "goal",
+];
 const QUICK: &str = "This quick run only shows that everything works. To compare figures, run without --quick.";
 
 /// Runs `nacre bench`, which measures how fast nacre is on this machine.
@@ -252,17 +262,24 @@ impl Bench {
 
     /// Starts nacre with its data in the folder `name`. If the folder has data of an earlier start, nacre uses it.
     fn start(&self, name: &str, mode: Mode) -> Result<Server> {
-        self.start_on(name, mode, 0, false)
+        self.start_on(name, mode, Journal::OnDisk, 0, false)
     }
 
     fn start_with_grpc(&self, name: &str, mode: Mode) -> Result<Server> {
-        self.start_on(name, mode, 0, true)
+        self.start_on(name, mode, Journal::OnDisk, 0, true)
     }
 
-    fn start_on(&self, name: &str, mode: Mode, port: u16, has_grpc: bool) -> Result<Server> {
+    /// Starts a node whose mode is compared with the other modes.
+    fn start_to_compare(&self, name: &str, mode: Mode) -> Result<Server> {
+        self.start_on(name, mode, Journal::InMemory, 0, false)
+    }
+
+    fn start_on(&self, name: &str, mode: Mode, journal: Journal, port: u16, has_grpc: bool) -> Result<Server> {
         self.check_stop()?;
         self.progress.show(format!("starting a server in the mode {}", mode.name()));
-        Server::nacre(&self.program, &self.folder.path().join(name), mode, port, has_grpc)
+        let mut command = server::command(&self.program);
+        command.envs((journal == Journal::InMemory).then_some(("NACRE_JOURNAL_ON_DISK", "false")));
+        Server::nacre(command, &self.folder.path().join(name), mode, port, has_grpc)
     }
 
     /// Ends a server and removes its folder `name`. Large data would take much disk space until the end of the run.
@@ -375,7 +392,7 @@ impl Figures {
             remarks.push(QUICK.to_owned());
         }
         Report {
-            overview: conclusions.map(persistence::Persistence::overview).unwrap_or_default(),
+            overview: conclusions.map(|part| part.overview(self.fdatasync.p50_ms)).unwrap_or_default(),
             title: format!("nacre {} on {}", self.version, self.began),
             facts,
             sections,

@@ -28,7 +28,9 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
 
     let json: Value = serde_json::from_slice(&fs::read(home.path().join("b.json")).unwrap()).unwrap();
     assert!(number(&json["cores"]) >= 1.0 && number(&json["fdatasync"]["p50_ms"]) > 0.0);
-    for conclusion in ["What does persistence cost", "added ms", "of off", "of bare", "ratio", "On this disk"] {
+    for conclusion in
+        ["What does persistence cost", "added ms", "of off", "of memory", "of bare", "ratio", "On this disk"]
+    {
         assert!(!text.contains(&format!(" {conclusion}")) && !text.contains(&format!("\n{conclusion}")), "{text}");
     }
     let costs = json["persistence"]["rows"].as_array().unwrap();
@@ -52,6 +54,13 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
     for row in bursts {
         assert!((number(&row["share_of_off"]["median"]) - rate(row) / rate(&bursts[3])).abs() < 1e-9, "{bursts:#?}");
     }
+    // Four rates and the bursts. Both journals record every change at the lowest rate.
+    let journals = json["persistence"]["journal"].as_array().unwrap();
+    assert!(journals.len() == 5 && journals[4]["target_per_s"].is_null(), "{journals:#?}");
+    assert!(["in_memory", "on_disk"].iter().all(|place| number(&journals[0][place]["entries_per_change"]) >= 1.0));
+    let [on_disk, in_memory] = ["on_disk", "in_memory"].map(|place| number(&journals[4][place]["changes_per_s"]));
+    assert!((in_memory - rate(&bursts[0])).abs() < 1e-6, "{journals:#?}");
+    assert!((number(&journals[4]["ratio"]["estimate"]) - on_disk / in_memory).abs() < 1e-9, "{journals:#?}");
     assert!(kills[0]["missing"] == 0 && number(&kills[0]["gap_ms"]) > 0.0, "{kills:?}");
     assert!(text.lines().nth_back(1).unwrap().starts_with("This quick run only shows"), "{text}");
     let rows = json["rates"]["rows"].as_array().unwrap();
@@ -95,7 +104,9 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
 fn the_part_persistence_ends_with_its_time_and_is_bad_if_a_storing_node_forgets() {
     let home = tempdir().unwrap();
     let script = home.path().join("forgetful");
-    fs::write(&script, format!("#!/bin/sh\nrm -rf data\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_nacre"))).unwrap();
+    let note = r#"echo "${PWD##*/} ${NACRE_JOURNAL_ON_DISK:-true}" >> ../../journals"#;
+    fs::write(&script, format!("#!/bin/sh\n{note}\nrm -rf data\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_nacre")))
+        .unwrap();
     fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let flags = "bench --only persistence --modes written --seconds 50ms --rounds 6 --connections 2 --program forgetful --json -";
     let output = nacre(home.path(), &flags.split(' ').collect::<Vec<_>>(), &[]);
@@ -107,6 +118,11 @@ fn the_part_persistence_ends_with_its_time_and_is_bad_if_a_storing_node_forgets(
     let json = &serde_json::from_slice::<Value>(&output.stdout).unwrap()["persistence"];
     assert_eq!(text.contains("the time ran out"), json["is_sharp"] == false, "{text}");
     assert!(number(&json["restarts"][0]["missing"]) > 0.0, "{text}");
+    // Only the node after `written` and `off` has its journal on disk. At full load, that node is the control.
+    let journals = fs::read_to_string(home.path().join("journals")).unwrap();
+    for (step, last) in [("rate-10", true), ("bursts", true), ("full-load", false)] {
+        assert!(journals.contains(&format!("{step}-0 false\n{step}-1 false\n{step}-2 {last}\n")), "{journals}");
+    }
     for row in ["rows", "controls"].iter().flat_map(|name| json[name].as_array().unwrap()) {
         assert!(["low", "estimate", "high"].map(|name| number(&row["ratio"][name])).is_sorted(), "{row}");
     }

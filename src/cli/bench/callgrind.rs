@@ -35,7 +35,7 @@ fn launcher(program: &Path) -> Command {
 
 impl Counted {
     pub(super) fn nacre(program: &Path, folder: &Path, mode: Mode) -> Result<Self> {
-        let server = Server::nacre_by(launcher(program), folder, mode, 0, true)?;
+        let server = Server::nacre(launcher(program), folder, mode, 0, true)?;
         Ok(Self { server, folder: folder.to_owned() })
     }
 

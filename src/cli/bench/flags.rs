@@ -74,7 +74,7 @@ pub enum Part {
     ConfigListeners,
     /// Memory and time to restart with configurations, compared with ten times as many instances (see --scale)
     ConfigScale,
-    /// What each durability mode costs compared with `off`, at four rates and at full load, and what it buys
+    /// What each durability mode costs compared with `off`, what it buys, and what the journal costs
     Persistence,
     /// Memory and CPU time of an empty node and with gRPC clients at rest; CPU time of requests, compared with minimal
     /// servers

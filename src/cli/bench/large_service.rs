@@ -46,7 +46,7 @@ pub(super) fn measure(bench: &Bench) -> Result<LargeService> {
     let instances = if bench.flags.quick { 1_000 } else { 10_000 };
     let mut result = LargeService { instances, registrations: Vec::new(), lists_per_s: 0.0, list_gb_per_s: 0.0 };
     for mode in &bench.flags.modes {
-        let server = bench.start(&format!("large-{}", mode.name()), *mode)?;
+        let server = bench.start_to_compare(&format!("large-{}", mode.name()), *mode)?;
         let mut large = bench.populate(&server, "nacre-bench-large", 1, instances)?;
         let small = bench.populate(&server, "nacre-bench-small", 1, SMALL)?;
         // Measure list requests in the first durability mode only. The mode makes no difference to them, because the

@@ -11,7 +11,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::Bench;
-use super::server::Server;
+use super::server::{Server, command};
 use crate::cli::bench::flags::Mode;
 use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::report::Section;
@@ -46,7 +46,8 @@ impl Program {
     /// Starts a node of this program. Its data folder has `name` in its name.
     fn start(self, bench: &Bench, name: &str, mode: Mode) -> Result<Server> {
         bench.check_stop()?;
-        Server::nacre(self.file(bench), &bench.folder.path().join(format!("{}-{name}", self.name())), mode, 0, true)
+        let folder = bench.folder.path().join(format!("{}-{name}", self.name()));
+        Server::nacre(command(self.file(bench)), &folder, mode, 0, true)
     }
 }
 

@@ -30,7 +30,8 @@ const NOTES: &[&str] = &[
     "`server us` and `load us` are the processor times per request of the server and of this tool. Both share the same \
      cores.",
     "A `watched beat` is a beat while five pages of the web console are open. `mixed` has the requests of real clients in \
-     their usual proportions. Tasks that write nothing are measured in one mode only.",
+     their usual proportions. Tasks that write nothing are measured in one mode only. All modes have their \
+     journal in memory.",
 ];
 const WRITE_NOTES: &[&str] = &[
     "`bytes` are those that the process has written to the disk, including compactions. Rows, batches and fdatasync \
@@ -157,7 +158,7 @@ pub(super) fn measure(bench: &Bench, verification: &mut Verification) -> Result<
 impl Subject {
     fn new(bench: &Bench, mode: Option<Mode>) -> Result<Self> {
         let server = match mode {
-            Some(mode) => bench.start(mode.name(), mode)?,
+            Some(mode) => bench.start_to_compare(mode.name(), mode)?,
             None => Server::bare(&bench.folder.path().join("bare"))?,
         };
         let flags = &bench.flags;

@@ -21,6 +21,14 @@ pub(super) const STARTED: &str = "started successfully";
 /// The arguments with which the program runs the bare server.
 const BARE: [&str; 2] = ["bench", "--bare-server"];
 
+/// Where a node keeps its journal. The mode `off` can only keep it in memory, so nodes that are compared with that mode
+/// must do the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Journal {
+    OnDisk,
+    InMemory,
+}
+
 /// A running server. Dropping this value kills the process.
 pub(super) struct Server {
     child: Child,
@@ -51,13 +59,8 @@ fn own_command() -> Result<Command> {
 }
 
 impl Server {
-    /// Starts the nacre binary `program` with its data in `folder`. Port 0 is any free port.
-    pub(super) fn nacre(program: &Path, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
-        Self::nacre_by(command(program), folder, mode, port, has_grpc)
-    }
-
-    /// Like [`nacre`](Self::nacre), with a `command` that runs the program and only lacks its arguments.
-    pub(super) fn nacre_by(mut command: Command, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
+    /// Starts nacre with its data in `folder`, by a `command` that only lacks the arguments. Port 0 is any free port.
+    pub(super) fn nacre(mut command: Command, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
         command.args(["serve", "--bind", "127.0.0.1", "--port", &port.to_string(), "--durability", mode.name()]);
         // By default, nacre doesn't serve its metrics, and accepts fewer clients than the benchmark can have.
         command.arg("--home").arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");

@@ -137,7 +137,10 @@ fn overview(timelines: &[Timeline]) -> (Chart, String) {
     let end = timelines.iter().map(Timeline::end_s).fold(1.0, f64::max);
     let range = (-0.1 * end, 1.2 * end);
     let lanes: Vec<Lane> = timelines.iter().map(Timeline::lane).collect();
-    (lane_chart("What consumers found while the server was restarted", range, &lanes), lane_text(range, &lanes))
+    (
+        lane_chart("What callers find in the seconds after the server goes down and restarts", range, &lanes),
+        lane_text(range, &lanes),
+    )
 }
 
 /// Returns the names and values of the results for one restart of the server. Clients that use gRPC have no heartbeats,

@@ -6,7 +6,9 @@
 
 use serde::Serialize;
 
-use super::{Subject, Turn, nodes, take_turns};
+use super::interval::Interval;
+use super::journal;
+use super::subject::{Node, Subject, Turn};
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::{Bench, fleet};
 use crate::cli::loadgen::generator::Until;
@@ -15,10 +17,12 @@ use crate::cli::loadgen::report::{Section, Table, figure, grouped};
 use crate::cli::loadgen::stats::Spread;
 use crate::error::Result;
 
-/// After each burst, all nodes rest for this many times its length. With the default flags, a node then has at least
-/// 12 s between two of its own bursts, and its journal needs 10 s to regain its budget.
-const REST: f64 = 2.5;
-const NOTES: &[&str] = &["`lowest` and `highest` are single rounds. `server us` includes the rest after the burst."];
+/// A round takes this many times the length of a burst. With the default flags, a node then rests for 18 s. Its journal
+/// needs that long to end its gaps and regain its budget.
+const ROUND: u32 = 10;
+const NOTES: &[&str] = &[
+    "`server us` is CPU time per change, with the pause after the burst. `entries` are those of the journal per change.",
+];
 
 /// The results of one mode. Spreads and single numbers are medians of the bursts.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -26,43 +30,54 @@ pub(super) struct Row {
     mode: &'static str,
     changes_per_s: Spread,
     share_of_off: Spread,
+    ratio: Interval,
     p99_ms: f64,
     server_cpu_us_per_change: f64,
+    entries_per_change: f64,
 }
 
-pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<Vec<Row>> {
+pub(super) fn measure(
+    bench: &Bench,
+    modes: &[Mode],
+    journals: &mut Vec<journal::Row>,
+    verification: &mut Verification,
+) -> Result<Vec<Row>> {
     let flags = &bench.flags;
-    let nodes = nodes(bench, "bursts", modes)?;
+    let nodes = Node::all(bench, "bursts", modes, journal::mode(modes))?;
     let fleet = fleet("nacre-bench-bursts", flags.services, flags.services * flags.instances);
     let mut subjects = Subject::with_fleet(bench, &nodes, "HTTP", flags.connections.min(fleet.instances), &fleet)?;
-    let rest = if flags.quick { bench.write_delay() } else { flags.seconds.mul_f64(REST) };
+    let pause = flags.seconds * ROUND / nodes.len() as u32 - flags.seconds;
+    let (bursts, rest) = if flags.quick { (1, bench.write_delay()) } else { (2 * flags.rounds, pause) };
     let turn = Turn { name: "bursts", pace: Until::After(flags.seconds).into(), rest };
-    let mut rng = fastrand::Rng::with_seed(flags.seed);
     // The warm-up has used the budget too.
-    bench.pause(2 * rest)?;
-    for _ in 0..flags.rounds {
-        take_turns(bench, &mut subjects, turn, &mut rng)?;
+    bench.pause(rest * nodes.len() as u32)?;
+    for _ in 0..bursts {
+        // The order is fixed, so that all nodes have rested equally long.
+        subjects.iter_mut().try_for_each(|subject| subject.take_turn(bench, turn))?;
     }
+    subjects.iter().for_each(|subject| verification.add(subject.verify(bench)));
+    journals.extend(journal::take_row(bench, &mut subjects, None));
     let mut rows = Vec::new();
     for (own, off) in subjects.iter().filter_map(|own| Some((own, subjects.last()?))) {
-        verification.add(bench.verify(own.server, &own.generator));
         rows.push(Row {
-            mode: own.mode.name(),
+            mode: own.node.mode.name(),
             changes_per_s: Spread::of(own.slices.iter().map(|burst| burst.rate)),
-            share_of_off: Spread::of(own.slices.iter().zip(&off.slices).map(|(own, off)| own.rate / off.rate)),
+            share_of_off: own.share_of(off),
+            ratio: own.ratio_to(off),
             p99_ms: own.median(|burst| burst.latency.p99_ms),
             server_cpu_us_per_change: own.median(|burst| burst.cpu_us / burst.requests),
+            entries_per_change: own.entries_per_change(bench),
         });
     }
     Ok(rows)
 }
 
 pub(super) fn section(rows: &[Row]) -> Section {
-    let mut table = Table::new(&["mode", "per s", "of off", "lowest", "highest", "p99 ms", "server us"]);
+    let mut table = Table::new(&["mode", "per s", "of off", Interval::HEAD, "p99 ms", "server us", "entries"]);
     for row in rows {
         let mut cells = vec![row.mode.to_owned(), grouped(row.changes_per_s.median)];
-        cells.extend(row.share_of_off.cells());
-        cells.extend([row.p99_ms, row.server_cpu_us_per_change].map(|time| figure(time, 2)));
+        cells.extend(Interval::cells((row.mode != "off").then_some(row.ratio)));
+        cells.extend([row.p99_ms, row.server_cpu_us_per_change, row.entries_per_change].map(|value| figure(value, 2)));
         table.row(cells);
     }
     Section { heading: "Changes in a burst after a rest".into(), charts: Vec::new(), table, notes: NOTES }

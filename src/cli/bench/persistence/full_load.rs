@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use super::interval::{CONFIDENCE, GOAL, Interval, MIN_PAIRS};
-use super::{Subject, Turn, nodes, take_turns};
+use super::subject::{Node, Subject, Turn, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::loadgen::generator::Until;
@@ -24,7 +24,7 @@ const LIMIT: (u32, Duration) = (90, Duration::from_secs(180));
 const SLICE: (u32, Duration) = (80, Duration::from_millis(10));
 /// A slice is longer for each so many clients, because every client should get several answers in it.
 const CLIENTS_PER_SLICE: u32 = 256;
-const NOTES: &[&str] = &["`of off` is the rate as a share of that of `off`. `server us` is processor time per change."];
+const NOTES: &[&str] = &["`of off` is the rate as a share of that of `off`. `server us` is CPU time per change."];
 
 /// The results of one mode under one load. Spreads and single numbers are medians of the slices.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -54,7 +54,8 @@ pub(super) struct FullLoad {
 }
 
 pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<FullLoad> {
-    let (flags, nodes) = (&bench.flags, nodes(bench, "full-load", &[modes, &[Mode::Off]].concat())?);
+    let flags = &bench.flags;
+    let nodes = Node::all(bench, "full-load", &[modes, &[Mode::Off]].concat(), None)?;
     let (mut loads, mut rng) = (Vec::new(), fastrand::Rng::with_seed(flags.seed));
     for clients in std::collections::BTreeSet::from([1, flags.connections]) {
         for protocol in ["HTTP", "gRPC"] {
@@ -79,7 +80,7 @@ pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verifica
     let (took_s, is_sharp) = (began.elapsed().as_secs_f64(), loads.iter().all(Load::is_sharp));
     let (mut rows, mut controls) = (Vec::new(), Vec::new());
     for mut load in loads {
-        load.subjects.iter().for_each(|subject| verification.add(bench.verify(subject.server, &subject.generator)));
+        load.subjects.iter().for_each(|subject| verification.add(subject.verify(bench)));
         controls.extend(load.rows.pop().map(|row| Row { mode: "control", ..row }));
         rows.extend(load.rows);
     }
@@ -112,14 +113,14 @@ impl Load<'_> {
 
 impl Row {
     fn new(protocol: &'static str, clients: u32, own: &Subject<'_>, off: &Subject<'_>) -> Self {
-        let [rates, base] = [own, off].map(|subject| subject.slices.iter().map(|slice| slice.rate).collect::<Vec<_>>());
+        let rates = own.rates();
         Self {
-            mode: own.mode.name(),
+            mode: own.node.mode.name(),
             protocol,
             clients,
             changes_per_s: Spread::of(rates.iter().copied()),
-            share_of_off: Spread::of(rates.iter().zip(&base).map(|(own, off)| own / off)),
-            ratio: Interval::of(&rates, &base),
+            share_of_off: own.share_of(off),
+            ratio: own.ratio_to(off),
             slices_per_s: rates,
             p50_ms: own.median(|slice| slice.latency.p50_ms),
             p99_ms: own.median(|slice| slice.latency.p99_ms),
@@ -149,13 +150,11 @@ impl FullLoad {
     }
 
     pub(super) fn section(&self) -> Section {
-        let interval = format!("{:.0} % interval", CONFIDENCE * 100.0);
         let mut table =
-            Table::new(&["load, mode", "per s", "of off", &interval, "p50 ms", "added ms", "p99 ms", "server us"]);
+            Table::new(&["load, mode", "per s", "of off", Interval::HEAD, "p50 ms", "added ms", "p99 ms", "server us"]);
         let groups = self.rows.chunk_by(|a, b| a.load() == b.load()).zip(&self.controls);
         for row in groups.flat_map(|(group, control)| group.iter().chain([control])) {
-            let [ratio, low, high] = [row.ratio.estimate, row.ratio.low, row.ratio.high].map(|value| figure(value, 2));
-            let interval = if row.mode != "off" && low != high { format!("{low} to {high}") } else { "-".into() };
+            let [ratio, interval] = Interval::cells((row.mode != "off").then_some(row.ratio));
             let (name, rate) = (format!("{}, {}", row.load(), row.mode), grouped(row.changes_per_s.median));
             let times =
                 [row.p50_ms, super::unless_noise(row.added_ms.median), row.p99_ms, row.server_cpu_us_per_change];

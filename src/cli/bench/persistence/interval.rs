@@ -6,6 +6,8 @@
 
 use serde::Serialize;
 
+use crate::cli::loadgen::report::figure;
+
 /// The share of all intervals that should hold the true ratio.
 pub(super) const CONFIDENCE: f64 = 0.95;
 /// An interval is sharp if it reaches no further than this to each side.
@@ -28,6 +30,16 @@ pub(super) struct Interval {
 }
 
 impl Interval {
+    /// The name of the column with the bounds, for [`CONFIDENCE`].
+    pub(super) const HEAD: &str = "95 % interval";
+
+    /// Returns the estimate and the bounds for a table. The row that others are compared with has no `ratio`.
+    pub(super) fn cells(ratio: Option<Self>) -> [String; 2] {
+        let bounds =
+            ratio.filter(|ratio| !ratio.low.is_nan()).map(|ratio| format!("{:.2} to {:.2}", ratio.low, ratio.high));
+        [figure(ratio.map_or(f64::NAN, |ratio| ratio.estimate), 2), bounds.unwrap_or("-".into())]
+    }
+
     /// Compares `own` with `base`, whose slices are in the order of time.
     pub(super) fn of(own: &[f64], base: &[f64]) -> Self {
         let (pairs, total) = (base.len(), base.iter().sum::<f64>());

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{Subject, Turn, nodes, take_turns};
+use super::journal;
+use super::subject::{Node, Subject, Turn, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::processor::Sample;
@@ -32,10 +33,15 @@ pub(super) struct Row {
     pub(super) written_bytes_per_s: f64,
 }
 
-pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<Vec<Row>> {
+pub(super) fn measure(
+    bench: &Bench,
+    modes: &[Mode],
+    journals: &mut Vec<journal::Row>,
+    verification: &mut Verification,
+) -> Result<Vec<Row>> {
     let (flags, mut rows, mut rng) = (&bench.flags, Vec::<Row>::new(), fastrand::Rng::with_seed(bench.flags.seed));
     for rate in RATES {
-        let nodes = nodes(bench, &format!("rate-{rate}"), modes)?;
+        let nodes = Node::all(bench, &format!("rate-{rate}"), modes, journal::mode(modes))?;
         let mut subjects = Subject::all(bench, &nodes, "HTTP", flags.connections)?;
         // With the default flags, even the lowest rate has the 100 changes that a 99th percentile needs.
         let time = (flags.seconds / if rate < 100.0 { 1 } else { 2 }).min(Duration::from_secs(2));
@@ -44,13 +50,15 @@ pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verifica
         for _ in 0..flags.rounds {
             take_turns(bench, &mut subjects, turn, &mut rng)?;
         }
+        subjects.iter().for_each(|subject| verification.add(subject.verify(bench)));
+        journals.extend(journal::take_row(bench, &mut subjects, Some(rate)));
         for (own, off) in subjects.iter().filter_map(|own| Some((own, subjects.last()?))) {
-            verification.add(bench.verify(own.server, &own.generator));
             let sum = |value: fn(&Sample) -> f64| own.slices.iter().map(value).sum::<f64>();
-            let (latency, changes) = (own.latencies.summary(), sum(|slice| slice.requests));
+            let latency = own.latencies.summary();
+            let changes = own.changes();
             let seconds = sum(|slice| slice.requests / slice.rate).max(changes / rate);
             rows.push(Row {
-                mode: own.mode.name(),
+                mode: own.node.mode.name(),
                 target_per_s: rate,
                 keeps_up: own.median(|slice| slice.rate) >= 0.9 * rate,
                 changes,

@@ -62,32 +62,42 @@ pub(crate) fn spread_chart(title: &str, bars: &[(String, Spread)]) -> Chart {
 }
 
 /// Returns a table with a bar in each cell, and its text. A row has a name, the class of its colour, and values.
+/// The `legend` explains these classes. Each column has a short name for the text, and a full one.
 pub(crate) fn bar_table(
-    head: &[&str],
+    title: &str,
+    legend: &[(&str, &str)],
+    head: &[(&str, &str)],
     rows: impl Iterator<Item = (String, &'static str, Vec<f64>)> + Clone,
 ) -> (Chart, String) {
     let longest = |at| rows.clone().filter_map(|(.., values)| values.into_iter().nth(at)).fold(1e-9, f64::max);
-    let width = |at, value: f64| format!("width:{:.1}%", 52.0 * value.max(0.0) / longest(at));
+    let width = |at, value: f64| format!("width:{:.1}%", 60.0 * value.max(0.0) / longest(at));
     let chart = html! {
-        table style={ "flex:" (head.len()) } {
-            tr { @for name in head { th { (name) } } }
-            @for (name, class, values) in rows.clone() {
-                tr class=(class) {
-                    td { (name) }
-                    @for (at, value) in (0..).zip(values) { td { b style=(width(at, value)) {} (figure(value, 2)) } }
+        figure class="modes" {
+            figcaption {
+                strong { (title) }
+                @for (class, meaning) in legend { span class=(class) { (class) ": " (meaning) } }
+            }
+            table {
+                tr { @for (_, name) in head { th { (name) } } }
+                @for (name, class, values) in rows.clone() {
+                    tr class=(class) {
+                        td { (name) }
+                        @for (at, value) in (0..).zip(values) { td { b style=(width(at, value)) {} (figure(value, 2)) } }
+                    }
                 }
             }
         }
     };
     let cells =
         rows.map(|(name, _, values)| [vec![name], values.iter().map(|value| figure(*value, 2)).collect()].concat());
-    (chart, Table { rows: cells.collect(), ..Table::new(head) }.text())
+    let head: Vec<_> = head.iter().map(|(short, _)| *short).collect();
+    (chart, Table { rows: cells.collect(), ..Table::new(&head) }.text())
 }
 
-/// Puts two results of [`bar_table`] side by side, as the overview of a report.
-pub(crate) fn overview(heading: &str, [left, right]: [(Chart, String); 2]) -> (Chart, String) {
-    let text = format!("\n{heading}\n\n{}\n{}\n", left.1, right.1);
-    (html! { h2 { (heading) } figure class="modes" { (left.0) (right.0) } }, text)
+/// Joins two results of [`bar_table`] into the overview of a report.
+pub(crate) fn overview(heading: &str, [first, second]: [(Chart, String); 2]) -> (Chart, String) {
+    let text = format!("\n{heading}\n\n{}\n{}\n", first.1, second.1);
+    (html! { h2 { (heading) } (first.0) (second.0) }, text)
 }
 
 /// Values over time that a chart shows in one colour.
@@ -172,7 +182,7 @@ pub fn lane_chart(title: &str, range: (f64, f64), lanes: &[Lane]) -> Chart {
     let parts = [("found", "instances in the lists"), ("lost", "missing instances"), ("down", "no answer")];
     html! {
         figure class="lanes" {
-            figcaption { (title) @for (class, name) in parts { span class=(class) { (name) } } }
+            figcaption { strong { (title) } @for (class, name) in parts { span class=(class) { (name) } } }
             svg viewBox={ "0 0 " (WIDTH) " " (round(bottom + LINE)) } role="img" aria-label=(title) {
                 @for (index, lane) in lanes.iter().enumerate() {
                     @let top = top(index);
@@ -191,7 +201,7 @@ pub fn lane_chart(title: &str, range: (f64, f64), lanes: &[Lane]) -> Chart {
                 @for time in ticks(range.0, range.1 * 0.98, tick_step(range.1 - range.0)).filter(|time| *time > 0.0) {
                     text x=(x(time)) y=(round(bottom + LINE / 2.0)) text-anchor="middle" { (round(time)) " s" }
                 }
-                text x=(x(0.0)) y=(round(bottom + LINE / 2.0)) text-anchor="middle" { "stop" }
+                text x=(x(0.0)) y=(round(bottom + LINE / 2.0)) text-anchor="middle" { "0 s" }
             }
         }
     }
