@@ -153,6 +153,12 @@ impl Feed {
         taken
     }
 
+    /// Whether the notes of the last `waited_ms` are all routine, and have come faster than their budget grows.
+    pub(crate) fn has_rush(&self, waited_ms: i64) -> bool {
+        let notes = &self.0.lock().notes;
+        notes.len() as i64 > waited_ms * PER_MS && notes.iter().all(|note| note.deed.is_routine)
+    }
+
     /// Begins a gap of all services at `from_ms`. No routine change is noted until [`take`](Self::take) ends the gap.
     pub(crate) fn interrupt(&self, from_ms: u64, cause: Why) {
         self.0.lock().interrupt(from_ms, cause);
@@ -319,5 +325,22 @@ impl Recorder<'_> {
         } else {
             self.state.interrupt(self.at_ms, Why::Flood);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fixtures::service;
+
+    #[test]
+    fn only_routine_changes_beyond_their_rate_are_a_rush() {
+        let feed = Feed::default();
+        let push = |is_routine| feed.recorder().push(Deed { is_routine, ..Deed::FOUND }, Noted::Gap(service("g@@a")));
+        assert!(!feed.has_rush(0));
+        (0..300).for_each(|_| push(true));
+        assert!(feed.has_rush(200) && !feed.has_rush(400));
+        push(false);
+        assert!(!feed.has_rush(200));
     }
 }

@@ -29,8 +29,8 @@ use upkeep::Upkeep;
 
 /// The notes are written this often. A kill loses those of the last period.
 const TICK: Duration = Duration::from_millis(200);
-/// One transaction writes about this many bytes at most.
-const MAX_PORTION_BYTES: u64 = 1 << 20;
+/// A rush of routine changes is gathered for up to this time instead.
+const RUSH: Duration = Duration::from_secs(1);
 /// An instance takes at least about this many bytes in the store.
 const INSTANCE_BYTES: u64 = 64;
 /// The clock was set if it is off by more than this many ms from what the time since the last look gives.
@@ -154,7 +154,9 @@ impl Writer {
             if must_stop && self.retry.is_some() {
                 self.return_to_file();
             }
-            self.write_notes(must_stop);
+            if !(matches!(job, Err(RecvTimeoutError::Timeout)) && self.gathers_rush()) {
+                self.write_notes(must_stop);
+            }
             if let Ok(Job::Read(query)) = job {
                 self.apply_backlog();
                 if let Some(damage) = query(&self.database) {
@@ -166,6 +168,15 @@ impl Writer {
             }
             has_work = self.take_care();
         }
+    }
+
+    /// Whether the notes should wait for another tick. A commit rewrites several pages for each service that it has
+    /// touched, however few of its instances have changed. So a rush costs much less in one commit than in several.
+    fn gathers_rush(&self) -> bool {
+        let waited = self.looked.elapsed();
+        waited < RUSH.min(self.options.max_delay)
+            && self.shared.feed.has_rush(waited.as_millis() as i64)
+            && self.shared.told.lock().0.is_empty()
     }
 
     /// Does the next piece of upkeep. Returns whether more is waiting.
@@ -290,13 +301,16 @@ impl Writer {
     /// Writes notes in portions and makes room after each, until the rest fits into one. So the files stay within their
     /// limit even for a moment. A portion only makes the journal reach further if the notes `are_whole`.
     fn write_surplus(&mut self, notes: Vec<Note>, are_whole: bool) -> Vec<Note> {
-        let (most, mut portion, mut bytes) = ((self.limit_bytes() / 8).min(MAX_PORTION_BYTES), Vec::new(), 0);
+        let mut most = self.portion_bytes();
+        let mut portion = Vec::new();
+        let mut bytes = 0;
         for note in notes {
             if bytes >= most {
                 let until_ms = if are_whole { note.at_ms.saturating_sub(1) } else { self.database.marks.until_ms };
                 self.write(Batch { notes: std::mem::take(&mut portion), until_ms, ..Batch::default() });
                 self.upkeep.next_size_check = Instant::now();
                 while self.take_care() {}
+                most = self.portion_bytes();
                 bytes = 0;
             }
             bytes += notes::bytes(&note);

@@ -14,8 +14,8 @@ use crate::os::names::CAN_REMOVE_OPEN_FILES;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{JOURNAL, JOURNAL_BACKLOG};
 
-/// This many steps are applied together. A checkpoint of a list can be late by as many rows.
-const STEPS_AT_ONCE: usize = 1_024;
+/// This many rows are written together. A checkpoint of a list can be late by as many rows.
+const ROWS_AT_ONCE: usize = 512;
 /// A commit empties a cache that has more subjects or services than this.
 const MAX_CACHED: usize = 4_096;
 
@@ -65,19 +65,19 @@ impl Database {
 
     /// Each kind of step has tables of its own, so only the order within a kind matters.
     fn apply(&mut self, steps: &[Step]) -> Result<()> {
-        for steps in steps.chunks(STEPS_AT_ONCE) {
-            let (mut entries, mut changes) = (Vec::new(), Vec::new());
-            for step in steps {
-                match step {
-                    Step::Entry(entry, is_routine) => entries.push((entry, *is_routine)),
-                    Step::Instance(change) => changes.push(change),
-                    Step::Memo { topic, key, value } => self.keep(topic, key, value.as_deref())?,
-                }
+        let mut entries = Vec::new();
+        let mut changes = Vec::new();
+        for step in steps {
+            match step {
+                Step::Entry(entry, is_routine) => entries.push((entry, *is_routine)),
+                Step::Instance(change) => changes.push(change),
+                Step::Memo { topic, key, value } => self.keep(topic, key, value.as_deref())?,
             }
-            self.insert_entries(&entries)?;
-            self.change_lists(&changes)?;
         }
-        Ok(())
+        entries.chunks(ROWS_AT_ONCE).try_for_each(|entries| self.insert_entries(entries))?;
+        // In the order of the table, SQLite reads and writes each page once. A service's own changes keep their order.
+        changes.sort_by_cached_key(|change| self.cache.services.get(&change.key()).map(|(service, _)| service.id));
+        changes.chunks(ROWS_AT_ONCE).try_for_each(|changes| self.change_lists(changes))
     }
 
     /// Whether anything waits for a commit.

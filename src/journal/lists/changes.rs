@@ -33,7 +33,7 @@ impl InstanceChange {
         Self { namespace: key.namespace.clone(), service: key.name.clone(), at_ms, place, look }
     }
 
-    fn key(&self) -> ServiceKey {
+    pub(in crate::journal) fn key(&self) -> ServiceKey {
         ServiceKey { namespace: self.namespace.clone(), name: self.service.clone() }
     }
 }

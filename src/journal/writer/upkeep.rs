@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Result;
 
-use super::{MAX_PORTION_BYTES, Writer};
+use super::Writer;
 use crate::commit::date_ms;
 use crate::journal::database::Database;
 use crate::journal::describe;
@@ -36,6 +36,10 @@ const SETTING_PART: u64 = 8;
 /// In a shortage, new entries displace others when they take this part of the journal, and at least so many bytes.
 /// Choosing visits all entries, and the file grows by whole pages.
 const SHORTAGE_STEP: (u64, u64) = (64, 32 << 10);
+/// One transaction writes about this many bytes into a full journal.
+const PORTION_BYTES: u64 = 1 << 20;
+/// With enough room it writes up to this many, which is a whole burst of usual instances.
+const MAX_PORTION_BYTES: u64 = 8 << 20;
 const DAY_MS: u64 = 86_400_000;
 
 /// What the writer remembers in order to keep the journal within its age and size.
@@ -95,7 +99,7 @@ impl Upkeep {
 
 /// Returns how large the data may be within `limit`. The log of SQLite and the entries until the next look need room too.
 fn goal(limit: u64) -> u64 {
-    limit - (limit / 4).min(4 * MAX_PORTION_BYTES)
+    limit - (limit / 4).min(4 * PORTION_BYTES)
 }
 
 impl Writer {
@@ -110,6 +114,13 @@ impl Writer {
     pub(super) fn limit_bytes(&self) -> u64 {
         let (of_setting, of_disk) = self.limits();
         of_setting.min(of_disk.max(self.upkeep.held_bytes))
+    }
+
+    /// Returns about how many bytes the next transaction may write.
+    pub(super) fn portion_bytes(&self) -> u64 {
+        let limit = self.limit_bytes();
+        let used = self.upkeep.measured.map_or(limit, |(_, (used, _), _)| used) + self.upkeep.unchecked_bytes;
+        (goal(limit).saturating_sub(used) / 4).clamp(PORTION_BYTES.min(limit / 8), MAX_PORTION_BYTES)
     }
 
     pub(super) fn tell_erasures(&mut self, is_last: bool) {
