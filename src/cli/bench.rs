@@ -271,14 +271,14 @@ impl Bench {
 
     /// Starts a node whose mode is compared with the other modes.
     fn start_to_compare(&self, name: &str, mode: Mode) -> Result<Server> {
-        self.start_on(name, mode, Journal::InMemory, 0, false)
+        self.start_on(name, mode, Journal::Minimal, 0, false)
     }
 
     fn start_on(&self, name: &str, mode: Mode, journal: Journal, port: u16, has_grpc: bool) -> Result<Server> {
         self.check_stop()?;
         self.progress.show(format!("starting a server in the mode {}", mode.name()));
         let mut command = server::command(&self.program);
-        command.envs((journal == Journal::InMemory).then_some(("NACRE_JOURNAL_ON_DISK", "false")));
+        command.envs(journal.variables().iter().copied());
         Server::nacre(command, &self.folder.path().join(name), mode, port, has_grpc)
     }
 

@@ -30,7 +30,7 @@ const NOTES: &[&str] = &[
     "`server us` and `load us` are the processor times per request of the server and of this tool. Both share the same \
      cores.",
     "A `watched beat` is a beat while five pages of the web console are open. `mixed` has the requests of real clients in \
-     their usual proportions. Tasks that write nothing are measured in one mode only. All modes have their \
+     their usual proportions. Tasks that write nothing are measured in one mode only. All modes have a minimal \
      journal in memory.",
 ];
 const WRITE_NOTES: &[&str] = &[

@@ -27,6 +27,20 @@ const BARE: [&str; 2] = ["bench", "--bare-server"];
 pub(super) enum Journal {
     OnDisk,
     InMemory,
+    /// In memory, and too small to record any changes once the node has about 4,000 instances. With the usual size,
+    /// each mode would stop recording at another time, because a store tells the journal how large the instances are.
+    Minimal,
+}
+
+impl Journal {
+    /// Returns the environment variables that give a node this journal.
+    pub(super) fn variables(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            Self::OnDisk => &[],
+            Self::InMemory => &[("NACRE_JOURNAL_ON_DISK", "false")],
+            Self::Minimal => &[("NACRE_JOURNAL_ON_DISK", "false"), ("NACRE_JOURNAL_MAX_BYTES", "1MB")],
+        }
+    }
 }
 
 /// A running server. Dropping this value kills the process.

@@ -10,6 +10,7 @@ use super::interval::Interval;
 use super::journal;
 use super::subject::{Node, Subject, Turn};
 use crate::cli::bench::flags::Mode;
+use crate::cli::bench::server::Journal;
 use crate::cli::bench::{Bench, fleet};
 use crate::cli::loadgen::generator::Until;
 use crate::cli::loadgen::lists::Verification;
@@ -43,7 +44,7 @@ pub(super) fn measure(
     verification: &mut Verification,
 ) -> Result<Vec<Row>> {
     let flags = &bench.flags;
-    let nodes = Node::all(bench, "bursts", modes, journal::mode(modes))?;
+    let nodes = Node::all(bench, "bursts", modes, Journal::Minimal, journal::mode(modes))?;
     let fleet = fleet("nacre-bench-bursts", flags.services, flags.services * flags.instances);
     let mut subjects = Subject::with_fleet(bench, &nodes, "HTTP", flags.connections.min(fleet.instances), &fleet)?;
     let pause = flags.seconds * ROUND / nodes.len() as u32 - flags.seconds;

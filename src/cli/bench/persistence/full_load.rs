@@ -12,6 +12,7 @@ use super::interval::{CONFIDENCE, GOAL, Interval, MIN_PAIRS};
 use super::subject::{Node, Subject, Turn, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
+use crate::cli::bench::server::Journal;
 use crate::cli::loadgen::generator::Until;
 use crate::cli::loadgen::lists::Verification;
 use crate::cli::loadgen::report::{Section, Table, figure, grouped};
@@ -55,7 +56,7 @@ pub(super) struct FullLoad {
 
 pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verification) -> Result<FullLoad> {
     let flags = &bench.flags;
-    let nodes = Node::all(bench, "full-load", &[modes, &[Mode::Off]].concat(), None)?;
+    let nodes = Node::all(bench, "full-load", &[modes, &[Mode::Off]].concat(), Journal::Minimal, None)?;
     let (mut loads, mut rng) = (Vec::new(), fastrand::Rng::with_seed(flags.seed));
     for clients in std::collections::BTreeSet::from([1, flags.connections]) {
         for protocol in ["HTTP", "gRPC"] {

@@ -10,6 +10,7 @@ use super::subject::{Node, Subject, Turn, take_turns};
 use crate::cli::bench::Bench;
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::processor::Sample;
+use crate::cli::bench::server::Journal;
 use crate::cli::loadgen::generator::{Pace, Until};
 use crate::cli::loadgen::lists::Verification;
 use crate::error::Result;
@@ -41,7 +42,7 @@ pub(super) fn measure(
 ) -> Result<Vec<Row>> {
     let (flags, mut rows, mut rng) = (&bench.flags, Vec::<Row>::new(), fastrand::Rng::with_seed(bench.flags.seed));
     for rate in RATES {
-        let nodes = Node::all(bench, &format!("rate-{rate}"), modes, journal::mode(modes))?;
+        let nodes = Node::all(bench, &format!("rate-{rate}"), modes, Journal::InMemory, journal::mode(modes))?;
         let mut subjects = Subject::all(bench, &nodes, "HTTP", flags.connections)?;
         // With the default flags, even the lowest rate has the 100 changes that a 99th percentile needs.
         let time = (flags.seconds / if rate < 100.0 { 1 } else { 2 }).min(Duration::from_secs(2));

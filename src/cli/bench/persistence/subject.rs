@@ -26,9 +26,15 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// Starts a node in each of `modes`, with its journal in memory. A last one in the mode `on_disk` has it on disk.
-    pub(super) fn all(bench: &Bench, name: &str, modes: &[Mode], on_disk: Option<Mode>) -> Result<Vec<Self>> {
-        let kinds = modes.iter().map(|mode| (*mode, Journal::InMemory)).chain(on_disk.zip(Some(Journal::OnDisk)));
+    /// Starts a node in each of `modes`, with the same `journal`. A last one in the mode `on_disk` has it on disk.
+    pub(super) fn all(
+        bench: &Bench,
+        name: &str,
+        modes: &[Mode],
+        journal: Journal,
+        on_disk: Option<Mode>,
+    ) -> Result<Vec<Self>> {
+        let kinds = modes.iter().map(|mode| (*mode, journal)).chain(on_disk.zip(Some(Journal::OnDisk)));
         let start = |(at, (mode, journal))| {
             Ok(Self { mode, journal, server: bench.start_on(&format!("{name}-{at}"), mode, journal, 0, true)? })
         };
