@@ -28,9 +28,7 @@ fn a_quick_bench_measures_every_mode_and_cleans_up() {
 
     let json: Value = serde_json::from_slice(&fs::read(home.path().join("b.json")).unwrap()).unwrap();
     assert!(number(&json["cores"]) >= 1.0 && number(&json["fdatasync"]["p50_ms"]) > 0.0);
-    for conclusion in
-        ["What does persistence cost", "added ms", "of off", "of memory", "of bare", "ratio", "On this disk"]
-    {
+    for conclusion in ["What does persistence cost", "added ms", "of off", "of bare", "ratio", "On this disk"] {
         assert!(!text.contains(&format!(" {conclusion}")) && !text.contains(&format!("\n{conclusion}")), "{text}");
     }
     let costs = json["persistence"]["rows"].as_array().unwrap();

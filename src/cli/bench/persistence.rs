@@ -92,11 +92,11 @@ impl Persistence {
             (format!("{} per s, {}{lag}", grouped(row.target_per_s), row.mode), row.mode, values)
         });
         let head = [
-            ("changes", "Changes, durability mode"),
-            ("added ms, median", "Added latency, median (ms)"),
-            ("added ms, 99 %", "Added latency, 99th percentile (ms)"),
-            ("% of a core", "CPU time (% of a core)"),
-            ("MB written per s", "Disk writes (MB per second)"),
+            ("changes", "Changes,\ndurability mode"),
+            ("added ms, median", "Added latency,\nmedian (ms)"),
+            ("added ms, 99 %", "Added latency,\n99th percentile (ms)"),
+            ("% of a core", "CPU time\n(% of a core)"),
+            ("MB written per s", "Disk writes\n(MB per second)"),
         ];
         let title = format!("What storing each change costs, on a disk that syncs in {sync_ms:.2} ms");
         let legend: Vec<_> = Mode::value_variants().iter().map(|mode| (mode.name(), meaning(*mode))).collect();

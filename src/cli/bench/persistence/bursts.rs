@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::interval::Interval;
 use super::journal;
-use super::subject::{Node, Subject, Turn};
+use super::subject::{Node, Subject, Turn, take_turns};
 use crate::cli::bench::flags::Mode;
 use crate::cli::bench::server::Journal;
 use crate::cli::bench::{Bench, fleet};
@@ -54,7 +54,7 @@ pub(super) fn measure(
     bench.pause(rest * nodes.len() as u32)?;
     for _ in 0..bursts {
         // The order is fixed, so that all nodes have rested equally long.
-        subjects.iter_mut().try_for_each(|subject| subject.take_turn(bench, turn))?;
+        take_turns(bench, &mut subjects, turn)?;
     }
     subjects.iter().for_each(|subject| verification.add(subject.verify(bench)));
     journals.extend(journal::take_row(bench, &mut subjects, None));

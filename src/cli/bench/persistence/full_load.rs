@@ -74,7 +74,9 @@ pub(super) fn measure(bench: &Bench, modes: &[Mode], verification: &mut Verifica
         let until = Until::After(slice * load.clients.div_ceil(CLIENTS_PER_SLICE));
         // A wait for the late writes would be most of the run.
         let turn = Turn { name: &name, pace: until.into(), rest: Duration::ZERO };
-        take_turns(bench, &mut load.subjects, turn, &mut rng)?;
+        let mut order: Vec<_> = load.subjects.iter_mut().collect();
+        rng.shuffle(&mut order);
+        take_turns(bench, order, turn)?;
         let [.., off, _] = &load.subjects[..] else { break };
         load.rows = load.subjects.iter().map(|own| Row::new(load.protocol, load.clients, own, off)).collect();
     }

@@ -15,6 +15,7 @@ use crate::cli::loadgen::report::{Section, Table, figure, grouped};
 const NOTES: &[&str] = &[
     "`of memory` is the rate as a share of that with the journal in memory. `server us`, `bytes` and `entries` are the \
      CPU time, the written bytes and the journal entries per change. They include the time between a node's turns.",
+    "In the bursts, the journal in memory is too small for many instances, and then records none of their changes.",
 ];
 
 /// The results of one load on two nodes that only differ in their journals.
@@ -77,7 +78,9 @@ pub(super) fn section(rows: &[Row]) -> Option<Section> {
         let load = row.target_per_s.map_or("bursts".into(), |rate| format!("{} per s", grouped(rate)));
         let ratio = row.target_per_s.is_none().then_some(row.ratio);
         for (place, costs, ratio) in [("in memory", &row.in_memory, None), ("on disk", &row.on_disk, ratio)] {
-            let mut cells = vec![format!("{load}, {place}"), grouped(costs.changes_per_s)];
+            // A slice ends with its last answer, so a slow schedule seems a little faster than it is.
+            let rate = costs.changes_per_s.min(row.target_per_s.unwrap_or(f64::INFINITY));
+            let mut cells = vec![format!("{load}, {place}"), grouped(rate)];
             cells.extend(Interval::cells(ratio));
             cells.extend([figure(costs.p50_ms, 2), figure(costs.server_cpu_us_per_change, 1)]);
             cells.extend([figure(costs.written_bytes_per_change, 0), figure(costs.entries_per_change, 2)]);

@@ -40,7 +40,8 @@ pub(super) fn measure(
     journals: &mut Vec<journal::Row>,
     verification: &mut Verification,
 ) -> Result<Vec<Row>> {
-    let (flags, mut rows, mut rng) = (&bench.flags, Vec::<Row>::new(), fastrand::Rng::with_seed(bench.flags.seed));
+    let flags = &bench.flags;
+    let mut rows = Vec::<Row>::new();
     for rate in RATES {
         let nodes = Node::all(bench, &format!("rate-{rate}"), modes, Journal::InMemory, journal::mode(modes))?;
         let mut subjects = Subject::all(bench, &nodes, "HTTP", flags.connections)?;
@@ -49,7 +50,8 @@ pub(super) fn measure(
         let pace = Pace { rate: Some(rate), ..Until::After(time).into() };
         let turn = Turn { name: &format!("{rate} changes per second"), pace, rest: bench.write_delay() };
         for _ in 0..flags.rounds {
-            take_turns(bench, &mut subjects, turn, &mut rng)?;
+            // In a fixed order, all journals regain the same budget between their turns.
+            take_turns(bench, &mut subjects, turn)?;
         }
         subjects.iter().for_each(|subject| verification.add(subject.verify(bench)));
         journals.extend(journal::take_row(bench, &mut subjects, Some(rate)));

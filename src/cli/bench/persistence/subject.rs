@@ -110,8 +110,7 @@ impl<'a> Subject<'a> {
         Ok(connected.into_iter().map(subject).collect())
     }
 
-    /// Measures one slice.
-    pub(super) fn take_turn(&mut self, bench: &Bench, Turn { name, pace, rest }: Turn<'_>) -> Result<()> {
+    fn take_turn(&mut self, bench: &Bench, Turn { name, pace, rest }: Turn<'_>) -> Result<()> {
         bench.progress.show(name);
         self.slices.push(Sample::take(&self.node.server, || {
             let stats = bench.run(&mut self.generator, CHURN, pace, name)?;
@@ -161,14 +160,11 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Measures one slice of each subject, in random order.
-pub(super) fn take_turns(
+/// Measures one slice of each subject, in the given order.
+pub(super) fn take_turns<'s, 'a: 's>(
     bench: &Bench,
-    all: &mut [Subject<'_>],
+    order: impl IntoIterator<Item = &'s mut Subject<'a>>,
     turn: Turn<'_>,
-    rng: &mut fastrand::Rng,
 ) -> Result<()> {
-    let mut order: Vec<_> = all.iter_mut().collect();
-    rng.shuffle(&mut order);
     order.into_iter().try_for_each(|subject| subject.take_turn(bench, turn))
 }

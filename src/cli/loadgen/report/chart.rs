@@ -78,7 +78,7 @@ pub(crate) fn bar_table(
                 @for (class, meaning) in legend { span class=(class) { (class) ": " (meaning) } }
             }
             table {
-                tr { @for (_, name) in head { th { (name) } } }
+                tr { @for (_, name) in head { th { @for line in name.lines() { div { (line) } } } } }
                 @for (name, class, values) in rows.clone() {
                     tr class=(class) {
                         td { (name) }
