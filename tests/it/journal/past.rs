@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{KEEP, PATIENCE, entries, lines, now_ms};
+use super::{KEEP, PATIENCE, entries, lines, now_ms, run};
 use crate::grpc::client::Client;
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::{wait_for_part, wait_until};
+use crate::wait::{wait_for_part, wait_for_value, wait_until};
 
 const SERVICES: usize = 3;
 
@@ -109,4 +109,24 @@ fn a_flood_makes_a_gap_in_its_service_and_hides_no_change_of_an_operator() {
         let now = server.fetch("/v1/journal/instances?serviceName=G@@flooded").json();
         if now["gap"].is_null() && hosts(&now) == served(&server, "G@@flooded") { Ok(()) } else { Err(now.to_string()) }
     });
+}
+
+#[test]
+fn a_rush_over_many_services_reaches_the_files_without_a_query() {
+    let server = Server::start(&["--durability", "written"]);
+    let load = "load --scenario churn --services 50 --instances 20 --count 6000 --warm-up 0s --keep --server";
+    run(&load.split(' ').chain([&*server.address().to_string()]).collect::<Vec<_>>()).printed();
+    let at_ms = now_ms().to_string();
+    let home = server.home().display().to_string();
+    let names = server.fetch("/v1/ns/service/list?pageNo=1&pageSize=50").json();
+    let mut compared = 0;
+    for name in names["doms"].as_array().unwrap().iter().step_by(5).map(|name| name.as_str().unwrap()) {
+        let list = served(&server, name);
+        compared += list.len();
+        wait_for_value(PATIENCE, "the list in the files", Ok(list), || {
+            let done = run(&["journal", "--home", &home, "--json", "--service", name, "--at", &at_ms]);
+            if done.code == 0 { Ok(hosts(&serde_json::from_str(&done.out).unwrap())) } else { Err(done.err) }
+        });
+    }
+    assert!(compared > 0);
 }
