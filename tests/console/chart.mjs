@@ -6,6 +6,6 @@ const [report, path] = process.argv.slice(2);
 const browser = await openBrowser();
 const tab = await browser.newPage({ viewport: WIDE, deviceScaleFactor: 1.5 });
 await tab.setContent(await readFile(report, "utf8"));
-await tab.addStyleTag({ content: "figure { padding: 16px; margin: 0 -16px; }" });
+await tab.addStyleTag({ content: "figure { padding: 16px; margin: 16px -16px; }" });
 await tab.locator("figure").first().screenshot({ path });
 await browser.close();
