@@ -5,12 +5,14 @@
 
 #![allow(clippy::print_stdout, reason = "cargo reads the instructions of a build script from standard output")]
 
-use std::env;
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs};
 
 /// The program is made of these files. If they differ from the commit, its name gets the suffix `-modified`.
 const SOURCES: [&str; 4] = ["src", "conf/application.properties", "Cargo.toml", "Cargo.lock"];
+/// The manual and the kits are no part of the program, so an edit of them must not rebuild it.
+const EXCLUDED: [&str; 2] = ["src/guide", "src/kits"];
 /// The number of hexadecimal digits that are shown of a commit.
 const DIGITS: usize = 7;
 
@@ -38,7 +40,7 @@ fn checked_out() -> Option<String> {
         return None;
     }
     for path in SOURCES {
-        println!("cargo::rerun-if-changed={path}");
+        watch(Path::new(path));
     }
     // Sources that were unpacked inside of another repository must not take the commit of that one.
     if !Path::new(".git").exists() {
@@ -53,8 +55,27 @@ fn checked_out() -> Option<String> {
         }
     }
     let hash = git(&["rev-parse", "HEAD"])?;
-    let changes = git(&[&["--no-optional-locks", "status", "--porcelain", "--"], &SOURCES[..]].concat())?;
+    let exclusions = EXCLUDED.map(|path| format!(":(exclude){path}"));
+    let mut status = vec!["--no-optional-locks", "status", "--porcelain", "--"];
+    status.extend(SOURCES);
+    status.extend(exclusions.iter().map(String::as_str));
+    let changes = git(&status)?;
     Some(format!("{}{}", shorten(&hash)?, if changes.is_empty() { "" } else { "-modified" }))
+}
+
+/// Has cargo run this script again when a source in `path` changes. Cargo watches all that is below a folder, so one with
+/// an excluded part is watched entry by entry. A new entry there only matters after a watched file has named it.
+fn watch(path: &Path) {
+    if EXCLUDED.iter().any(|excluded| path == Path::new(excluded)) {
+        return;
+    }
+    if EXCLUDED.iter().any(|excluded| Path::new(excluded).starts_with(path))
+        && let Ok(entries) = fs::read_dir(path)
+    {
+        entries.flatten().for_each(|entry| watch(&entry.path()));
+    } else {
+        println!("cargo::rerun-if-changed={}", path.display());
+    }
 }
 
 /// Returns the output of a command of git, or `None` if git is missing or fails.

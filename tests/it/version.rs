@@ -9,7 +9,7 @@ use regex::Regex;
 use crate::abilities::report_skipped;
 use crate::logs::wait_for_line;
 use crate::metrics::{OPENED, Page};
-use crate::program::{nacre, succeed};
+use crate::program::{execute, nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
 
@@ -43,10 +43,23 @@ fn the_kits_have_the_version_of_the_program() {
     }
 }
 
+fn lacks_git() -> bool {
+    let is_missing = Command::new("git").arg("--version").output().is_err();
+    if is_missing {
+        report_skipped("git is missing");
+    }
+    is_missing
+}
+
+fn git_in(folder: &Path, line: &str) -> String {
+    let settings = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false";
+    succeed(Command::new("git").current_dir(folder).args(settings.split(' ')).args(line.split(' ')))
+}
+
 #[test]
 fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
-    if Command::new("git").arg("--version").output().is_err() {
-        return report_skipped("git is missing");
+    if lacks_git() {
+        return;
     }
     let folder = tempfile::tempdir().expect("a folder");
     let (script, outer) = (folder.path().join("script"), folder.path().join("outer"));
@@ -61,10 +74,7 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
     let build = |folder: &Path, variables: &[(&str, &str)]| {
         instructions(folder, variables).split_once("BUILT_FROM_COMMIT=").map(|(_, commit)| commit.trim().to_owned())
     };
-    let git = |line: &str| {
-        let settings = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false";
-        succeed(Command::new("git").current_dir(&outer).args(settings.split(' ')).args(line.split(' ')))
-    };
+    let git = |line: &str| git_in(&outer, line);
     let inner = outer.join("unpacked");
     fs::create_dir_all(&inner).unwrap();
     fs::write(outer.join("Cargo.toml"), "first").unwrap();
@@ -86,4 +96,54 @@ fn the_build_script_names_a_commit_only_if_the_sources_come_from_it() {
 
     fs::write(outer.join("Cargo.toml"), "second").unwrap();
     assert_eq!(build(&outer, &[]).unwrap(), format!("{commit}-modified"));
+}
+
+/// Cargo builds a small program with the real build script.
+#[test]
+fn a_commit_or_a_source_rebuilds_a_release_but_the_manual_and_the_kits_do_not() {
+    if lacks_git() {
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let root = folder.path();
+    let write = |name: &str, text: &str| {
+        fs::create_dir_all(root.join(name).parent().unwrap()).unwrap();
+        fs::write(root.join(name), text).unwrap();
+    };
+    let cargo = |line: &str| {
+        let mut command = Command::new(env!("CARGO"));
+        command.current_dir(root).env_remove("SOURCE_COMMIT").env("CARGO_TARGET_DIR", "target");
+        execute(command.args(["--offline", "--color=never"]).args(line.split(' '))).is(0, &[])
+    };
+    // Returns whether cargo has compiled the program, and the commit that it names.
+    let build = || {
+        let done = cargo("run --release");
+        (done.err.contains("Compiling"), done.out)
+    };
+    let commit = || {
+        git_in(root, "add src conf Cargo.toml Cargo.lock");
+        git_in(root, "commit -m next");
+        git_in(root, "rev-parse HEAD")[..7].to_owned()
+    };
+    write("Cargo.toml", "[package]\nname = 'small'\nedition = '2024'\nbuild = 'src/build.rs'\n[workspace]\n");
+    write("src/build.rs", include_str!("../../src/build.rs"));
+    write("src/main.rs", r#"fn main() { print!(env!("BUILT_FROM_COMMIT")) }"#);
+    for name in ["conf/application.properties", "src/guide/a.md", "src/kits/python/a.py", "src/console/a.css"] {
+        write(name, "first");
+    }
+    cargo("generate-lockfile");
+    git_in(root, "init");
+    let first = commit();
+    assert_eq!(build(), (true, first.clone()));
+
+    for name in ["src/guide/a.md", "src/guide/new.md", "src/kits/python/a.py", "src/kits/java/new.xml"] {
+        write(name, "second");
+    }
+    assert_eq!(build(), (false, first.clone()));
+    write("src/console/a.css", "second");
+    assert_eq!(build(), (true, format!("{first}-modified")));
+    write("src/console/a.css", "first");
+    assert_eq!(build(), (true, first), "the manual and the kits still differ from the commit");
+    let second = commit();
+    assert_eq!(build(), (true, second));
 }
