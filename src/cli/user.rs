@@ -69,6 +69,10 @@ pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode
         Ok(given) => given.unwrap_or_default(),
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };
+    if matches!(config.data_dir.try_exists(), Ok(false)) {
+        let dir = config.data_dir.display();
+        return fail(FAILED, &format!("{dir} doesn't exist; name the node's home directory with --home"));
+    }
     match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, &given)) {
         Ok(password) => print(|out| {
             let shown = if given.is_empty() { format!("the password {password}") } else { "the new password".into() };

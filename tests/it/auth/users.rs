@@ -157,6 +157,17 @@ fn a_lost_password_is_replaced_without_a_login() {
 }
 
 #[test]
+fn outside_of_a_home_the_command_for_a_password_names_the_flag() {
+    let elsewhere = tempfile::tempdir().expect("a folder");
+    for words in [&[][..], &["joe"], &["--home", "."]] {
+        let mut command = nacre();
+        command.env_remove("NACOS_HOME").current_dir(elsewhere.path()).args(["user", "passwd"]).args(words);
+        execute(&mut command).refuses(1, "doesn't exist; name the node's home directory with --home");
+    }
+    assert_eq!(std::fs::read_dir(elsewhere.path()).unwrap().count(), 0);
+}
+
+#[test]
 fn the_password_of_an_ldap_user_is_only_refused_if_logins_are_on() {
     let site = Site::start();
     site.user("LDAP_eve", "old", &[]);
