@@ -161,10 +161,15 @@ impl StoreCommand {
     }
 
     /// Whether the single path in `export PATH` or `import PATH` is the backup, and not the data directory. An export
-    /// needs an extension for that, so that a mistyped directory is an error instead of a new file.
+    /// needs an extension for that, so that a mistyped directory is an error instead of a new file. The extension `.d`
+    /// is usual for directories, so an export creates no such file either.
     fn is_file(&self, path: &Path) -> bool {
-        let is_named_so = path.as_os_str() == "-" || path.extension().is_some();
-        !path.is_dir() && (is_named_so || (path.exists() && matches!(self, Self::Import { .. })))
+        let is_import = matches!(self, Self::Import { .. });
+        match path.extension() {
+            _ if path.is_dir() => false,
+            None => path.as_os_str() == "-" || (is_import && path.exists()),
+            Some(extension) => extension != "d" || is_import || path.exists(),
+        }
     }
 }
 
