@@ -6,7 +6,8 @@
 //! An application that was deployed while the node was down may never register, because its heartbeats find the instance
 //! of the old process. So a restored instance takes the weight and the metadata of its first heartbeat. That must not undo
 //! an operator's change, so the old values have to be the client's own: the latest heartbeat that had any was equal to
-//! them, or a library has registered them since.
+//! them, or a library has created the instance with them and no such heartbeat has come yet. A library's registration
+//! that changes an existing instance is not enough, because it may come from a deploy tool.
 
 use std::sync::Arc;
 

@@ -73,6 +73,11 @@ fn register_numbered(
     }
     let by_connection = instance.connected_client().is_some();
     let known = found.slot.as_ref().map(|slot| slot.instance());
+    // Deploy tools use client libraries too. So a registration of a listed instance can only repeat the client's own
+    // values. Other values become its own with a heartbeat that has them.
+    if instance.version.is_of_client() && known.as_ref().is_some_and(|known| !repeats_own_values(known, &instance)) {
+        instance.version = Version::new(instance.version.stamp);
+    }
     // A client that sends heartbeats takes nothing over from a connected one.
     let known = known.filter(|known| by_connection || known.connected_client().is_none());
     numbers.assign(visible, key, &mut instance, service, known.as_deref());
@@ -107,6 +112,11 @@ fn register_numbered(
     steps.push(Step::put(key.clone(), instance, found, true));
     steps.extend(revival);
     Resolved::steps(steps)
+}
+
+/// Whether `sent` has the weight and the metadata of `known`, and these are known to be its client's own.
+fn repeats_own_values(known: &Instance, sent: &Instance) -> bool {
+    known.version.is_of_client() && known.weight == sent.weight && known.metadata == sent.metadata
 }
 
 /// Gives a listed instance the weight, the metadata and the mark that follow from a heartbeat, unless it has changed
