@@ -31,7 +31,7 @@ macro_rules! releases {
     };
 }
 
-releases!("e449886", "850ce80", "07de555", "136ca71", "506a8ca", "70c3d18", "b7c709f");
+releases!("e449886", "850ce80", "07de555", "136ca71", "506a8ca", "70c3d18", "b7c709f", "474a746");
 
 #[test]
 fn every_release_has_a_list() {

@@ -17,6 +17,9 @@ Each archive contains these files:
     application.properties   the settings of the nodes
     expected.json            the first node's answers and journal, passwords, tokens, and steps of overrides.py
 
+From 0.6.0 on, a fourth archive, dismissed.tar.gz, has only the folder `data` of a member that was removed from its
+cluster and then killed. tests/it/cluster/raft/lost.rs opens it.
+
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
@@ -38,7 +41,7 @@ import outsiders
 import overrides
 import side_files
 from content import EARLY, EPHEMERAL, LATE, NAMESPACES
-from nodes import eventually, start, temporary_nodes, that, wait_up
+from nodes import Failure, eventually, start, temporary_nodes, that, wait_up
 from programs import HERE, Release, releases
 
 # The Raft log remembers these ports. They lie below those that tests use, so a node never calls one of another test.
@@ -152,6 +155,14 @@ def without_owner(entry):
     return entry
 
 
+def pack(release, name, folder, packed_as):
+    file = HERE / "data" / release.commit / f"{name}.tar.gz"
+    file.parent.mkdir(parents=True, exist_ok=True)
+    with tarfile.open(file, "w:gz") as archive:
+        archive.add(folder, packed_as, filter=without_owner)
+    print(f"{file.relative_to(HERE)}: {file.stat().st_size} bytes")
+
+
 def make(release, program, name, directory_properties):
     ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
     # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
@@ -178,11 +189,28 @@ def make(release, program, name, directory_properties):
         subprocess.run([program, "store", "export", nodes[0].data, folder / "backup.jsonl"], check=True)
         (folder / "application.properties").write_text(properties)
         (folder / "expected.json").write_text(json.dumps(expected, indent=1))
-        file = HERE / "data" / release.commit / f"{name}.tar.gz"
-        file.parent.mkdir(parents=True, exist_ok=True)
-        with tarfile.open(file, "w:gz") as archive:
-            archive.add(folder, ".", filter=without_owner)
-        print(f"{file.relative_to(HERE)}: {file.stat().st_size} bytes")
+        pack(release, name, folder, ".")
+
+
+def make_dismissed(release, program):
+    with temporary_nodes(PORTS, "") as nodes:
+        start(nodes, program)
+        removed = nodes[-1]
+        removed.call("POST", "cs/configs", dataId="kept", group="DEFAULT_GROUP", content="before")
+        for node in nodes:
+            (node.home / "conf/cluster.conf").write_text("".join(f"127.0.0.1:{port}\n" for port in PORTS[:-1]))
+        eventually(check_dismissed, removed)
+        time.sleep(SETTLE_S)
+        removed.kill()
+        pack(release, "dismissed", removed.data, "data")
+
+
+def check_dismissed(node):
+    try:
+        answer = node.call("GET", "console/health/readiness")
+    except Failure as failure:
+        answer = str(failure)
+    that("has gone on without this node" in answer, answer)
 
 
 def unreleased(program):
@@ -204,6 +232,8 @@ def main():
     with outsiders.directory() if release.has_outsiders() else contextlib.nullcontext("") as properties:
         for name in ("stopped", "killed", "cluster"):
             make(release, program, name, properties)
+    if release.has_dismissals():
+        make_dismissed(release, program)
 
 
 if __name__ == "__main__":

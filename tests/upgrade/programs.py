@@ -47,6 +47,10 @@ class Release(NamedTuple):
         """Whether it is 0.5.0 or later, with outside users and the file `presumed-dead`."""
         return self.has_backlog() and self.commit != "70c3d18"
 
+    def has_dismissals(self):
+        """Whether it is 0.6.0 or later, whose member stores that its cluster has removed it."""
+        return self.has_outsiders() and self.commit != "b7c709f"
+
     def works_beside_later_releases(self):
         return self.level >= 2
 
