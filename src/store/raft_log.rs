@@ -296,7 +296,12 @@ fn read(dir: &Path) -> Result<(Wal, Content, Option<String>)> {
 /// Describes the damage that a start would find in the Raft log in `dir` and in its snapshot. This changes nothing.
 pub(super) fn damage(dir: &Path) -> Result<Vec<String>> {
     let folder = DataDir::at(dir);
-    let mut damage = Content::default().replay(&folder)?.damage;
+    let mut content = Content::default();
+    let mut damage = content.replay(&folder)?.damage;
+    // Nacos keeps its snapshots in a folder of this name. A single node with an empty Raft log never looks there.
+    if content.entries.is_empty() && dir.join(SNAPSHOT).is_dir() {
+        return Ok(damage);
+    }
     let had_snapshot = dir.join(SNAPSHOT).exists();
     match SnapshotStore::Folder(folder).open() {
         Ok(None) if had_snapshot => damage.push(format!("its {SNAPSHOT} is damaged")),

@@ -17,7 +17,7 @@ use crate::client::Answer;
 use crate::cluster::trio::Trio;
 use crate::program::{Done, execute, nacre, succeed};
 use crate::requests::{Requests, instance_target};
-use crate::server::Server;
+use crate::server::{Server, free_port, name_members};
 use crate::wait::{wait_for_value, wait_until};
 
 pub(crate) fn store(arguments: &[&str]) -> Done {
@@ -114,4 +114,59 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
     said(&["import", "--merge", &data, &backup]);
     trio.start_again(&[0, 1, 2]);
     all_list(&trio, 2);
+}
+
+#[test]
+fn the_raft_folder_of_a_former_nacos_is_no_raft_log() {
+    let mut server = Server::stopped(&[], |home| {
+        for name in ["log/CURRENT", "meta-data/raft_meta", "snapshot/snapshot_12/__raft_snapshot_meta"] {
+            let file = home.join("data").join(nacre::consensus::FOLDER).join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "of Nacos").unwrap();
+        }
+    });
+    let data = path(&server, "data");
+    let of_nacos = Path::new(&data).join(nacre::consensus::FOLDER);
+    server.restart();
+    server.publish("a", "saved");
+    said(&["verify", &data]);
+    assert!(server.term().success());
+    said(&["verify", &data]);
+
+    // A member needs the name for its own snapshot. Its failed start is no damage either.
+    name_members(&server, &[server.address(), ([127, 0, 0, 1], free_port()).into()]);
+    server.spawn();
+    assert!(!server.wait_end(Duration::from_secs(60)).success());
+    assert!(server.whole_log().contains("snapshot is a directory, such as Nacos leaves behind"));
+    said(&["verify", &data]);
+    name_members(&server, &[server.address()]);
+    server.restart();
+    server.assert_undamaged();
+    assert_eq!(server.configuration("a").text(), "saved");
+    assert!(server.term().success());
+
+    // Nacos has no file there, so this one is the rest of a member's Raft log.
+    fs::remove_dir_all(of_nacos.join("snapshot")).unwrap();
+    fs::write(of_nacos.join("snapshot"), "half a snapshot").unwrap();
+    store(&["verify", &data]).is(1, &["its snapshot is damaged"]);
+}
+
+#[test]
+fn the_single_path_of_an_export_is_a_file_unless_it_looks_like_a_directory() {
+    let server = Server::start(&[]);
+    let home = server.home();
+    let export = |line: &str| {
+        execute(nacre().env_remove("NACOS_HOME").current_dir(&home).args(["store", "export"]).args(line.split(' ')))
+    };
+    for mistyped in ["missing", "missing.d", "missing.d/", "conf/missing.v2.d"] {
+        export(mistyped).refuses(1, mistyped);
+        assert!(!home.join(mistyped).exists(), "{mistyped}");
+    }
+    fs::write(home.join("old.d"), "").unwrap();
+    for line in
+        ["new.jsonl", "new.bak", "new.dd", "old.d", "data named.d", "--home . of-home.d", "--data-dir data dir.d"]
+    {
+        export(line).is(0, &["exported"]);
+        said(&["verify", &path(&server, line.rsplit(' ').next().unwrap())]);
+    }
 }

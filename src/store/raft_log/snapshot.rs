@@ -72,6 +72,10 @@ impl SnapshotStore {
             Self::Folder(dir) => dir.checked_path(SNAPSHOT)?,
             Self::Memory(kept) => return Ok(kept.lock().clone()),
         };
+        if path.is_dir() {
+            let advice = "is a directory, such as Nacos leaves behind; move it away";
+            return Err(io::Error::new(ErrorKind::IsADirectory, format!("{} {advice}", path.display())));
+        }
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) if error.kind() == ErrorKind::InvalidData => {
