@@ -145,18 +145,30 @@ fn a_stored_note_opens_whole() {
     assert_eq!(offered(&server), [1, 3]);
 }
 
+fn register_by_library(server: &Server, port: u16, weight: u8, version: &str) {
+    let target = instance_target("s", IP, port, &format!("weight={weight}&metadata=version={version}"));
+    server.ask_with("POST", &target, &[("User-Agent", "Nacos-Java-Client:v1.4.8")]).expect_ok("a registration");
+}
+
+/// Sends a heartbeat that describes its instance.
+fn describe(server: &Server, port: u16, weight: u8, version: &str) {
+    let beat = serde_json::json!({"ip": IP, "port": port, "weight": weight, "metadata": {"version": version}});
+    server.change("PUT", &format!("/v1/ns/instance/beat?serviceName=s&beat={}", encode(&beat.to_string())));
+}
+
+/// Returns the port, the weight and the version of each instance.
+pub(crate) fn values(server: &Server) -> Vec<String> {
+    let hosts = server.fetch("/v1/ns/instance/list?serviceName=s").hosts();
+    let line =
+        |host: &serde_json::Value| format!("{} {} {}", host["port"], host["weight"], host["metadata"]["version"]);
+    hosts.iter().map(|host| line(host).replace('"', "")).collect()
+}
+
 #[test]
 fn a_restored_instance_takes_the_values_of_a_new_process_but_keeps_an_operators() {
-    let library = [("User-Agent", "Nacos-Java-Client:v1.4.8")];
     let old = "weight=2&metadata=version=1";
-    let describe = |server: &Server, port: u16, weight: u8, version: &str| {
-        let beat = serde_json::json!({"ip": IP, "port": port, "weight": weight, "metadata": {"version": version}});
-        server.change("PUT", &format!("/v1/ns/instance/beat?serviceName=s&beat={}", encode(&beat.to_string())));
-    };
     let mut server = Server::start(&[]);
-    for port in 1..=5 {
-        server.ask_with("POST", &instance_target("s", IP, port, old), &library).expect_ok("a registration");
-    }
+    (1..=5).for_each(|port| register_by_library(&server, port, 2, "1"));
     for (port, method) in [(2, "PATCH"), (3, "PUT"), (4, "POST")] {
         server.change(method, &instance_target("s", IP, port, "weight=9&metadata=version=1"));
         describe(&server, port, 2, "1");
@@ -170,10 +182,42 @@ fn a_restored_instance_takes_the_values_of_a_new_process_but_keeps_an_operators(
         beat(&server, 5);
         (1..=7).for_each(|port| describe(&server, port, 5, "2"));
         (1..=7).for_each(|port| describe(&server, port, 7, "3"));
-        let hosts = server.fetch("/v1/ns/instance/list?serviceName=s").hosts();
-        let values =
-            |host: &serde_json::Value| format!("{} {} {}", host["port"], host["weight"], host["metadata"]["version"]);
         let expected = ["1 5.0 2", "2 9.0 1", "3 9.0 1", "4 9.0 1", "5 2.0 1", "6 5.0 2", "7 2.0 1"];
-        assert_eq!(hosts.iter().map(|host| values(host).replace('"', "")).collect::<Vec<_>>(), expected);
+        assert_eq!(values(&server), expected);
+    }
+}
+
+/// Lets applications and deploy tools register through a library. Only the instances 4 to 6 then have their clients' values.
+pub(crate) fn deploy_with_tools(of_applications: &Server, of_tools: &Server) {
+    (1..=6).for_each(|port| register_by_library(of_applications, port, 2, "1"));
+    describe(of_applications, 1, 2, "1");
+    // The application of the third instance hasn't sent a heartbeat since its tool has tried twice.
+    for (port, weight, version) in [(1, 9, "1"), (2, 2, "canary"), (3, 9, "1"), (3, 9, "1")] {
+        register_by_library(of_tools, port, weight, version);
+    }
+    describe(of_applications, 2, 2, "1");
+    // One application registers again without a change, and one restarts with other values.
+    register_by_library(of_applications, 4, 2, "1");
+    register_by_library(of_applications, 5, 3, "1");
+    describe(of_applications, 5, 3, "1");
+    // Nobody waits for what a heartbeat has confirmed, but this change is stored after it.
+    register_by_library(of_applications, 7, 2, "1");
+    of_applications.change("DELETE", &instance_target("s", IP, 7, ""));
+}
+
+/// Sends the heartbeats of new processes for the instances of [`deploy_with_tools`], and returns the right [`values`].
+pub(crate) fn beat_as_new_processes(server: &Server) -> [&'static str; 6] {
+    (1..=6).for_each(|port| describe(server, port, 5, "2"));
+    ["1 9.0 1", "2 2.0 canary", "3 9.0 1", "4 5.0 2", "5 5.0 2", "6 5.0 2"]
+}
+
+#[test]
+fn a_restart_undoes_nothing_that_a_tool_has_registered_through_a_library() {
+    let mut server = Server::start(&[]);
+    deploy_with_tools(&server, &server);
+    for _ in 0..2 {
+        server.crash();
+        let expected = beat_as_new_processes(&server);
+        assert_eq!(values(&server), expected);
     }
 }

@@ -8,8 +8,9 @@ use serde_json::Value;
 
 use super::trio::{Trio, owned_by};
 use crate::client::{Answer, Client};
+use crate::presumed::{beat_as_new_processes, deploy_with_tools, values};
 use crate::requests::Requests;
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 const ROUNDS: usize = 20;
 
@@ -123,5 +124,17 @@ fn keys_that_are_added_at_once_through_all_members_are_all_kept() {
             }
         });
         wait_for_all(Duration::from_secs(20), &trio, &target, &["first", "key0", "key1", "key2"]);
+    }
+}
+
+#[test]
+fn a_restart_of_all_members_undoes_nothing_that_a_tool_has_registered() {
+    let mut trio = Trio::start("");
+    deploy_with_tools(&trio.servers[0], &trio.servers[1]);
+    trio.servers.iter_mut().for_each(|server| assert!(server.term().success()));
+    trio.start_again(&[0, 1, 2]);
+    let expected = beat_as_new_processes(&trio.servers[2]).map(String::from).to_vec();
+    for server in &trio.servers {
+        wait_for_value(Duration::from_secs(10), "the values", expected.clone(), || values(server));
     }
 }
