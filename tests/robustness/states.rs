@@ -14,7 +14,7 @@ type Lie = (Option<usize>, String);
 pub(crate) fn check(cases: &[Case<'_>], rehearsal: &Rehearsal) -> Result<(), Lie> {
     let Rehearsal { origin, is_sound, outcome, .. } = rehearsal;
     let timeline = &cases[0].network.nodes[0];
-    let is_exact = *origin == Origin::Copy && timeline.is_down(rehearsal.taken);
+    let is_exact = *origin == Origin::Copy && timeline.is_at_rest(rehearsal.taken);
     let why = match (is_sound, outcome) {
         (true, Outcome::Whole(state)) => return is_whole(cases, rehearsal, state, is_exact),
         (true, _) => format!("verify calls it sound, but the start says {outcome:?}"),

@@ -249,6 +249,12 @@ impl<'h> Timeline<'h> {
         !self.runs.iter().any(|run| run.touches(span))
     }
 
+    /// Whether nothing wrote to the node's files in this time. A blocked start never serves, but it opens the store.
+    pub(crate) fn is_at_rest(&self, span: Span) -> bool {
+        self.is_down(span)
+            && !self.faults.iter().any(|(start, fault)| *fault == Fault::BlockedStart && start.touches(span))
+    }
+
     /// Whether the node's clock has shown a long time from a sign of life at `earlier_ms` or before, to `later_ms`.
     pub(crate) fn is_long_ago(&self, earlier_ms: u64, later_ms: u64) -> bool {
         let unseen = Span::new(rewind(&self.awake, earlier_ms, UNNOTED_MS + CLOCK_LAG_MS), later_ms);

@@ -2,7 +2,7 @@
 
 use crate::history::Act::{Put, Remove};
 use crate::history::Answer::Done;
-use crate::history::Fault::{Clock, Start};
+use crate::history::Fault::{BlockedStart, Clock, Start};
 use crate::history::Origin::{Backup, Copy, Spoilt, SpoiltKey};
 use crate::history::Outcome::{Damaged, Failed, Whole};
 use crate::history::{History, Kind, Origin, Outcome, Record, Rehearsal, Shown, Span};
@@ -52,6 +52,21 @@ fn a_copy_is_whole_or_damaged() {
         (true, SpoiltKey, 51, true, Failed(String::new())),
     ] {
         assert_breaks(&with_rehearsal(rehearsal(origin, taken_s, is_sound, outcome)), is_lie.then_some(NeverLies));
+    }
+}
+
+#[test]
+fn only_a_blocked_start_during_the_copy_can_tear_it() {
+    let reported = Damaged("users, passwords and permissions".into());
+    for (is_lie, start_ms, is_sound, outcome) in [
+        (false, 51_150, false, reported.clone()),
+        (true, 51_150, true, state([1, 0, 2])),
+        (true, 51_000, false, reported.clone()),
+        (true, 51_300, false, reported),
+    ] {
+        let mut history = with_rehearsal(rehearsal(Copy, 51, is_sound, outcome));
+        history.nodes[0].faults.insert(2, (Span::new(start_ms, start_ms + 10), BlockedStart));
+        assert_breaks(&history, is_lie.then_some(NeverLies));
     }
 }
 
