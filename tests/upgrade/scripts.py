@@ -22,7 +22,7 @@ from urllib.parse import urlencode
 from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
 
-OF_0_2, OF_0_3, OF_0_4, OF_0_5 = "136ca71", "506a8ca", "70c3d18", "b7c709f"
+OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6 = "136ca71", "506a8ca", "70c3d18", "b7c709f", "474a746"
 # A node has written a miss after this time.
 MISS_S = 5
 SCRIPTS = []
@@ -493,6 +493,40 @@ def try_a_login_without_a_directory(desk):
     desk.write({"conf/application.properties": f"nacos.core.auth.system.type=ldap\n{url}"})
     done = desk.run("user", "try", "bob", "--home", ".")
     return [unconfigured, done.returncode, "FAILED" in done.stdout]
+
+
+def stopped_node_at_the_desk(desk):
+    """Leaves a data directory with one configuration in the working folder."""
+    process, _, ask = owned(desk)
+    ask('publish {"dataId":"a","content":"1"}')
+    ask("stop")
+    process.wait()
+
+
+@script(since=OF_0_6)
+def run_store_commands_without_a_directory(desk):
+    stopped_node_at_the_desk(desk)
+    lines = ["inspect", "verify", "export backup.jsonl", "export missing", "compact", "go-on-alone"]
+    lines += ["import backup.jsonl", "import backup.jsonl --data-dir new", "verify --data-dir new"]
+    lines += ["export second --home ."]
+    codes = [desk.run("store", *line.split()).returncode for line in lines]
+    return [codes, [(desk.folder / name).is_file() for name in ("backup.jsonl", "missing", "second")]]
+
+
+@script(since=OF_0_6, remedies={OF_0_6: "--home ."})
+def export_to_a_name_like_that_of_a_directory(desk):
+    """Release 0.5.0 refuses this as a mistyped data directory."""
+    stopped_node_at_the_desk(desk)
+    return [desk.run("store", *words).returncode for words in (["export", "a.d", *desk.remedy], ["verify", "a.d"])]
+
+
+@script(since=OF_0_6)
+def wait_for_listeners_and_deliveries(desk):
+    _, _, ask = owned(desk)
+    ask('register {"service":"orders","ip":"127.0.0.1","port":1}')
+    seen = [ask(f'listeners {{"dataId":"a","count":{count}}}')["ok"] for count in (0, 1)]
+    answers = [ask(f"delivered {what}") for what in ('{"service":"orders","count":1}', '{"dataId":"a"}', "{}")]
+    return seen + [(answer["ok"], answer["delivered"], answer["limitMs"]) for answer in answers]
 
 
 def scripts_of(release):

@@ -7,13 +7,15 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{ARCHIVES, Archive, LIMIT, YEAR_MS, archives, replay, reread, write_new};
+use super::{ARCHIVES, Archive, Expected, LIMIT, YEAR_MS, archives, archives_of, replay, reread, write_new};
+use crate::client::encode;
 use crate::cluster::trio::Trio;
 use crate::files::contents;
+use crate::presumed::LASTING;
 use crate::server::Server;
-use crate::wait::{wait_for_condition, wait_until};
+use crate::wait::{wait_for_condition, wait_for_value, wait_until};
 
 const SINGLE_NODES: [&str; 2] = ["stopped", "killed"];
 
@@ -113,6 +115,52 @@ fn an_instance_that_was_presumed_dead_is_not_offered_until_it_beats() {
         assert_eq!(host(), None);
         replay(&server, token, "PUT", &format!("/nacos/v1/ns/instance/beat?{query}")).unwrap();
         wait_for_condition(LIMIT, "the instance is offered", || host().is_some());
+    }
+}
+
+/// The service that is below its minimum, and the address of its only instance.
+const SCARCE: &str = "namespaceId=scarce&serviceName=orders&clusterName=c-1&ip=127.0.0.1";
+
+/// Unpacks the single nodes of the first release that stores its incidents, and whose values an instance has.
+fn of_release_0_6() -> impl Iterator<Item = Archive> {
+    SINGLE_NODES.into_iter().flat_map(|name| archives_of(["474a746 5"].into_iter(), name))
+}
+
+#[test]
+fn an_open_incident_goes_on_and_ends() {
+    for archive in of_release_0_6() {
+        let Expected { token, journal, .. } = &archive.expected;
+        let began =
+            journal.iter().find(|entry| entry["kind"] == "incident" && entry["namespaceId"] == "scarce").unwrap();
+        let mut server = Server::stopped(&[], |home| archive.copy_data(0, home));
+        server.configure(&(archive.properties(YEAR_MS) + "nacre.journal.outage-ms=1000"));
+        server.restart();
+        for port in [1, 2] {
+            replay(&server, token, "POST", &format!("/nacos/v1/ns/instance?{SCARCE}&port={port}&{LASTING}")).unwrap();
+        }
+        let expected = ["began", "ended"].map(|action| json!([action, began["reference"]])).to_vec();
+        wait_for_value(LIMIT, "the entries of the incident", expected, || {
+            let page = reread(&server, token, "/nacos/v1/journal?kind=incident&namespaceId=scarce&after=0").unwrap();
+            page["entries"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|entry| json!([entry["action"], entry["reference"]]))
+                .collect()
+        });
+    }
+}
+
+#[test]
+fn the_values_of_a_client_give_way_to_those_of_its_next_process() {
+    for archive in of_release_0_6() {
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let token = &archive.expected.token;
+        let beat = json!({"cluster": "c-1", "ip": "127.0.0.1", "port": 1, "weight": 5, "metadata": {"version": "2"}});
+        let target = format!("/nacos/v1/ns/instance/beat?{SCARCE}&port=1&beat={}", encode(&beat.to_string()));
+        replay(&server, token, "PUT", &target).unwrap();
+        let host = reread(&server, token, &format!("/nacos/v1/ns/instance?{SCARCE}&port=1")).unwrap();
+        assert!(host["weight"] == 5.0 && host["metadata"]["version"] == "2", "{host}");
     }
 }
 

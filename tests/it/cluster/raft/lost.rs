@@ -128,7 +128,16 @@ fn members_that_a_repaired_node_does_not_list_stay_unready_and_keep_their_data()
 /// The program of commit 9cf89833 has written this folder. Its member was removed from a cluster of three, and then killed.
 #[test]
 fn a_stored_dismissal_counts_and_keeps_its_data() {
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/dismissed/killed.tar.gz");
+    assert_opens_dismissed("dismissed/killed.tar.gz");
+}
+
+#[test]
+fn a_dismissal_of_release_0_6_counts_and_keeps_its_data() {
+    assert_opens_dismissed("474a746/dismissed.tar.gz");
+}
+
+fn assert_opens_dismissed(name: &str) {
+    let archive = &format!("{}/tests/upgrade/data/{name}", env!("CARGO_MANIFEST_DIR"));
     let mut server =
         Server::stopped(&[], |home| drop(succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home))));
     name_members(&server, &[server.address(), ([127, 0, 0, 1], free_port()).into()]);
