@@ -146,7 +146,7 @@ fn an_open_incident_goes_on_and_ends() {
                 .unwrap()
                 .iter()
                 .map(|entry| json!([entry["action"], entry["reference"]]))
-                .collect()
+                .collect::<Vec<_>>()
         });
     }
 }
