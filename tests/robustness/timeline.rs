@@ -249,7 +249,7 @@ impl<'h> Timeline<'h> {
         !self.runs.iter().any(|run| run.touches(span))
     }
 
-    /// Whether nothing wrote to the node's files in this time. A blocked start never serves, but it opens the store.
+    /// Whether nothing wrote to the node's files in this time. A blocked start never serves, but it may compact the log.
     pub(crate) fn is_at_rest(&self, span: Span) -> bool {
         self.is_down(span)
             && !self.faults.iter().any(|(start, fault)| *fault == Fault::BlockedStart && start.touches(span))
