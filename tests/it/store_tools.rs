@@ -149,6 +149,7 @@ fn the_raft_folder_of_a_former_nacos_is_no_raft_log() {
     fs::remove_dir_all(of_nacos.join("snapshot")).unwrap();
     fs::write(of_nacos.join("snapshot"), "half a snapshot").unwrap();
     store(&["verify", &data]).is(1, &["its snapshot is damaged"]);
+    fs::remove_dir_all(of_nacos).unwrap();
 }
 
 #[test]

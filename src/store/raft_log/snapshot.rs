@@ -12,6 +12,7 @@ mod draft;
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,6 +48,16 @@ pub(in crate::store) fn remove_unfinished(dir: &DataDir) {
     let _ = dir.remove(&DRAFT.with(SNAPSHOT));
 }
 
+/// Returns the path of the snapshot in `dir`, unless a folder has taken it.
+fn file_in(dir: &DataDir) -> io::Result<PathBuf> {
+    let path = dir.checked_path(SNAPSHOT)?;
+    if path.is_dir() {
+        let advice = format!("{} is a directory, such as Nacos leaves behind; move it away", path.display());
+        return Err(io::Error::new(ErrorKind::IsADirectory, advice));
+    }
+    Ok(path)
+}
+
 /// Takes the next bytes of a body that is being stored.
 pub(crate) type Sink<'s> = dyn FnMut(&[u8]) -> io::Result<()> + 's;
 type HeadAndBody = (Vec<u8>, Body);
@@ -69,13 +80,9 @@ impl SnapshotStore {
     /// Verifies and opens the snapshot. A damaged snapshot counts as missing, which is logged as an error.
     pub(crate) fn open(&self) -> io::Result<Option<HeadAndBody>> {
         let path = match self {
-            Self::Folder(dir) => dir.checked_path(SNAPSHOT)?,
+            Self::Folder(dir) => file_in(dir)?,
             Self::Memory(kept) => return Ok(kept.lock().clone()),
         };
-        if path.is_dir() {
-            let advice = "is a directory, such as Nacos leaves behind; move it away";
-            return Err(io::Error::new(ErrorKind::IsADirectory, format!("{} {advice}", path.display())));
-        }
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) if error.kind() == ErrorKind::InvalidData => {
@@ -94,7 +101,7 @@ impl SnapshotStore {
     pub(crate) fn remove(&self) -> io::Result<()> {
         match self {
             Self::Memory(kept) => *kept.lock() = None,
-            Self::Folder(dir) => match dir.remove(SNAPSHOT) {
+            Self::Folder(dir) => match file_in(dir).and_then(|_| dir.remove(SNAPSHOT)) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 removed => removed.and_then(|()| dir.sync())?,
             },
