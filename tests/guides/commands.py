@@ -7,6 +7,7 @@ comment on the line before a block can change how the block runs:
     <!-- terminal -->          The block runs in a second terminal, until the next block of this kind. If somebody kills it
                                with SIGKILL, it is started again, as a reader would do.
     <!-- fails -->             The last command of the block must fail.
+    <!-- confirmed -->         The reader answers the question of a command with `y`.
     <!-- systemd -->           The block runs in a Debian container, in which systemd is running. DEBIAN is the folder
                                with its files. Without it, these blocks are skipped.
     <!-- not run: REASON -->   The block can't run in a test.
@@ -192,7 +193,8 @@ def main(document, binary, result, debian):
                     code, output = machine.run(block["text"])
                     check(block, code, output)
                 else:
-                    code, output = shell.run(block["text"], marker == "fails")
+                    typed = f"{{\n{block['text']}}} <<< y\n" if marker == "confirmed" else block["text"]
+                    code, output = shell.run(typed, marker == "fails")
                     check(block, code, output)
             except container.Unavailable as reason:
                 print(f"{place}: skipped: {reason}", flush=True)
