@@ -64,7 +64,7 @@ fn checked_out() -> Option<String> {
 }
 
 /// Has cargo run this script again when a source in `path` changes. Cargo watches all that is below a folder, so one with
-/// an excluded part is watched entry by entry. A new entry there only matters after a watched file has named it.
+/// an excluded part is watched entry by entry. That misses a new module in `src`, but not the edit that declares it.
 fn watch(path: &Path) {
     if EXCLUDED.iter().any(|excluded| path == Path::new(excluded)) {
         return;

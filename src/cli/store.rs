@@ -165,11 +165,9 @@ impl StoreCommand {
     /// is usual for directories, so an export creates no such file either.
     fn is_file(&self, path: &Path) -> bool {
         let is_import = matches!(self, Self::Import { .. });
-        match path.extension() {
-            _ if path.is_dir() => false,
-            None => path.as_os_str() == "-" || (is_import && path.exists()),
-            Some(extension) => extension != "d" || is_import || path.exists(),
-        }
+        let is_named_so = path.as_os_str() == "-" || path.extension().is_some();
+        let is_mistyped_dir = !is_import && !path.exists() && path.extension().is_some_and(|ending| ending == "d");
+        !path.is_dir() && !is_mistyped_dir && (is_named_so || (is_import && path.exists()))
     }
 }
 

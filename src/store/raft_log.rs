@@ -298,7 +298,8 @@ pub(super) fn damage(dir: &Path) -> Result<Vec<String>> {
     let folder = DataDir::at(dir);
     let mut content = Content::default();
     let mut damage = content.replay(&folder)?.damage;
-    // Nacos keeps its snapshots in a folder of this name. A single node with an empty Raft log never looks there.
+    // A former Nacos leaves a folder where nacre keeps its snapshot file. That is no damage, because a single node with
+    // an empty Raft log starts without reading the snapshot.
     if content.entries.is_empty() && dir.join(SNAPSHOT).is_dir() {
         return Ok(damage);
     }

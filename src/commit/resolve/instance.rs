@@ -73,8 +73,9 @@ fn register_numbered(
     }
     let by_connection = instance.connected_client().is_some();
     let known = found.slot.as_ref().map(|slot| slot.instance());
-    // Deploy tools use client libraries too. So a registration of a listed instance can only repeat the client's own
-    // values. Other values become its own with a heartbeat that has them.
+    // A library's registration marks its values as the client's own, which lets a heartbeat replace them after a
+    // restart. But deploy tools use libraries too, so a listed instance only keeps a mark that it already has for the
+    // same values. `api::instances::beats` sets it again when a heartbeat repeats the new ones.
     if instance.version.is_of_client() && known.as_ref().is_some_and(|known| !repeats_own_values(known, &instance)) {
         instance.version = Version::new(instance.version.stamp);
     }

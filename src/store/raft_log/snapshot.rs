@@ -48,7 +48,7 @@ pub(in crate::store) fn remove_unfinished(dir: &DataDir) {
     let _ = dir.remove(&DRAFT.with(SNAPSHOT));
 }
 
-/// Returns the path of the snapshot in `dir`, unless a folder has taken it.
+/// Returns the path of the snapshot in `dir`. Fails if that path is a folder, as in the data of a former Nacos.
 fn file_in(dir: &DataDir) -> io::Result<PathBuf> {
     let path = dir.checked_path(SNAPSHOT)?;
     if path.is_dir() {
