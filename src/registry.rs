@@ -77,7 +77,7 @@ use parking_lot::RwLock;
 
 use crate::model::clock::Now;
 use crate::model::command::Cause;
-use crate::model::fact::{Fact, PRESUMED_AGE_MS};
+use crate::model::fact::{Age, Fact};
 use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
 use hearing::Hearing;
@@ -361,8 +361,12 @@ impl Registry {
         let fact = service.known(slot, now);
         // A restored instance may be presumed dead although a peer has heard its client, so that stays with this node.
         let is_silent = slot.is_presumed_dead() && !fact.instance.healthy && self.is_heard(service, slot);
-        let presumption = (is_silent && fact.instance.connected_client().is_some()).then_some(PRESUMED_AGE_MS);
-        Fact { age_ms: position.or(presumption).or(fact.age_ms), ..fact }
+        let age = match position {
+            Some(position) => Age::Position(position),
+            None if is_silent && fact.instance.connected_client().is_some() => Age::Presumed { delay_ms: 0 },
+            None => fact.age(),
+        };
+        Fact { age_ms: age.encode(), ..fact }
     }
 
     /// Returns a number that is equal on members which have applied the same commands of the Raft log.

@@ -39,8 +39,7 @@ fn add(age_ms: &mut Option<u64>, delay_ms: u64) {
 
 impl Aging for Facts {
     fn add_delay(&mut self, delay_ms: u64) {
-        // In a persistent instance, the field holds a position of the Raft log.
-        self.instances.iter_mut().filter(|fact| fact.key.ephemeral).for_each(|fact| add(&mut fact.age_ms, delay_ms));
+        self.instances.iter_mut().for_each(|fact| fact.age_ms = fact.age().delayed(delay_ms).encode());
     }
 }
 
@@ -71,16 +70,28 @@ impl Aging for Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::fact::Fact;
+    use crate::model::fact::{Age, Fact};
     use crate::model::{InstanceKey, ServiceKey};
+
+    fn fact(ephemeral: bool) -> Fact {
+        let service = ServiceKey::new("public", "G@@s");
+        let key = InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.9".into(), port: 80, ephemeral };
+        Fact { key, instance: Default::default(), age_ms: Some(7) }
+    }
+
+    #[test]
+    fn a_late_message_still_says_that_a_client_is_presumed_dead() {
+        // This is the marker that 0.6.0 sends.
+        let presumed = Fact { age_ms: Some(u64::MAX - 1), ..fact(true) };
+        assert_eq!(Age::Presumed { delay_ms: 0 }.encode(), presumed.age_ms);
+        let facts = Facts { services: Vec::new(), instances: vec![presumed] };
+        let bytes = encoding::encode(&ClusterTime::new(1, 100_000, 0), &facts).unwrap();
+        let arrived = decode::<Facts>(&ClusterTime::new(2, 106_000, 0), &bytes).unwrap().instances;
+        assert!(matches!(arrived[0].age(), Age::Presumed { delay_ms: 3_000..12_000 }), "{arrived:?}");
+    }
 
     #[test]
     fn a_delay_counts_and_a_lagging_clock_does_not() {
-        let fact = |ephemeral| {
-            let service = ServiceKey::new("public", "G@@s");
-            let key = InstanceKey { service, cluster: "DEFAULT".into(), ip: "10.0.0.9".into(), port: 80, ephemeral };
-            Fact { key, instance: Default::default(), age_ms: Some(7) }
-        };
         let facts = Facts { services: Vec::new(), instances: vec![fact(true), fact(false)] };
         let bytes = encoding::encode(&ClusterTime::new(1, 100_000, 0), &facts).unwrap();
         for (arrival_ms, ages_ms) in [(50_000, 7..3_000), (106_000, 3_000..12_000), (700_000, 7..8)] {

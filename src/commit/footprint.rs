@@ -80,6 +80,7 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::Bury(key, _)
         | Command::TurnHealthy(key)
         | Command::TurnUnhealthy { key, .. }
+        | Command::Presume { key, .. }
         | Command::Expire { key, .. }
         | Command::CheckedHealth { key, .. } => Reach::Instance(key),
         Command::Register(key, _) | Command::Replace(key, ..) => Reach::WholeService(&key.service),

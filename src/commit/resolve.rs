@@ -123,10 +123,12 @@ impl Step {
         Some(Step::Revive(found.service.clone()?, slot.clone()))
     }
 
-    /// Creates the step that presumes an instance dead.
-    fn conceal(found: &Lookup) -> Option<Self> {
-        let slot = found.slot.as_ref()?;
-        Some(Step::Conceal(found.service.clone()?, slot.clone(), slot.last_beat_ms()))
+    /// Creates the steps that presume an instance dead. It is concealed first, so that no client gets it as unhealthy.
+    fn presume(found: Lookup) -> Vec<Self> {
+        let Lookup { service: Some(service), slot: Some(slot) } = &found else { return Vec::new() };
+        let mut steps = vec![Step::Conceal(service.clone(), slot.clone(), slot.last_beat_ms())];
+        steps.extend(Step::health(found, false));
+        steps
     }
 
     /// Returns the size of the row if it is a new or a clearly larger instance, or the settings of a service or cluster.
@@ -227,6 +229,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::SetHealth(address, healthy) => health::set(registry, address, *healthy, stamp),
         Command::TurnHealthy(key) => Ok(health::turn_healthy(registry, key)),
         Command::TurnUnhealthy { key, last_beat_ms } => Ok(health::turn_unhealthy(registry, key, *last_beat_ms)),
+        Command::Presume { key, last_beat_ms } => Ok(health::presume(registry, key, *last_beat_ms)),
         Command::Expire { key, last_beat_ms } => Ok(health::expire(registry, key, *last_beat_ms)),
         Command::CheckedHealth { key, healthy } => health::checked(registry, key, *healthy),
         Command::CreateService(key, settings) => service::create(visible, key, settings),

@@ -25,7 +25,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::ChangeMetadata(..) => "metadata",
         Command::SetHealth(..) => "set_health",
         Command::TurnHealthy(..) => "turn_healthy",
-        Command::TurnUnhealthy { .. } => "turn_unhealthy",
+        Command::TurnUnhealthy { .. } | Command::Presume { .. } => "turn_unhealthy",
         Command::Expire { .. } => "expire",
         Command::CheckedHealth { .. } => "checked_health",
         Command::CreateService(..) => "create_service",

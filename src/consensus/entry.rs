@@ -174,6 +174,7 @@ impl EncodedCommand {
             Command::SetHealth(..)
             | Command::TurnHealthy(_)
             | Command::TurnUnhealthy { .. }
+            | Command::Presume { .. }
             | Command::Expire { .. }
             | Command::CheckedHealth { .. }
             | Command::CleanClusters(..)

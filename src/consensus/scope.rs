@@ -37,7 +37,9 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         // The health of instances is not replicated by Raft. The node that is responsible for a service sends it to the
         // others.
         Command::SetHealth(..) | Command::CheckedHealth { .. } | Command::PeerHealth(..) => false,
-        Command::TurnHealthy(_) | Command::TurnUnhealthy { .. } | Command::Expire { .. } => false,
+        Command::TurnHealthy(_) | Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => {
+            false
+        }
         Command::Subscriptions(_) | Command::Merge(_) | Command::Forget(_) => false,
         Command::Exchange { .. } | Command::Install(_) | Command::InstallPiece(_) | Command::Nothing => false,
     }

@@ -23,7 +23,7 @@ use super::wheel::Wheel;
 use crate::model::command::Command;
 use crate::model::return_time::NO_NODE;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, DEFAULT_DELETE_TIMEOUT_MS, Instance, InstanceKey};
-use crate::registry::life::{Life, QUIET_MS, Signs, Timeouts};
+use crate::registry::life::{Case, Life, QUIET_MS, Signs, Timeouts};
 use crate::registry::{EXPIRY_GRACE_MS, Registry, Service, Slot};
 
 /// When a client has been silent for too long, a command removes its instance or makes it unhealthy. After this many
@@ -108,7 +108,7 @@ impl Expiry {
     /// Returns after how many ms of silence an instance is unhealthy, and after how many it is removed.
     fn timeouts_ms(&self, slot: &Slot, signs: &Signs, is_owner: bool) -> (u64, u64) {
         let (timeout_ms, delete_ms) = slot.with(|known| (known.beat_timeout_ms(), known.delete_timeout_ms()));
-        match signs.member {
+        match signs.member() {
             Some(node) if self.is_peer(node) => (self.away_ms.max(timeout_ms), self.away_ms.max(delete_ms)),
             None if !is_owner => (timeout_ms.max(DEFAULT_BEAT_TIMEOUT_MS), delete_ms.max(DEFAULT_DELETE_TIMEOUT_MS)),
             Some(_) | None => (timeout_ms, delete_ms),
@@ -127,24 +127,24 @@ impl Expiry {
         let signs = registry.signs(service, slot, now_ms);
         let (timeout_ms, delete_ms) = self.timeouts_ms(slot, &signs, is_owner);
         let with_grace = |ms: u64| ms.saturating_add(EXPIRY_GRACE_MS);
-        let timeouts = Timeouts {
+        let case = Case::Timer(Timeouts {
             healthy_ms: if healthy { with_grace(timeout_ms) } else { u64::MAX },
             listed_ms: if self.remove { with_grace(delete_ms) } else { u64::MAX },
             cut_off_ms: with_grace(self.away_ms),
             quiet_ms: QUIET_MS,
-        };
-        match registry.verdict(&signs, timeouts, now_ms) {
+        });
+        match registry.verdict(&signs, case, now_ms) {
             Life::Held => return Action::Wait(now_ms + slot.with(Instance::beat_timeout_ms).max(AGAIN_MS)),
-            Life::Unknown if signs.quiet_ms.is_none() => return Action::Ask(now_ms + ASK_AGAIN_MS),
+            Life::Unknown if !signs.may_be_isolated() => return Action::Ask(now_ms + ASK_AGAIN_MS),
             Life::Unknown if registry.hearing().isolation.is_isolated() => return Action::Wait(now_ms + AGAIN_MS),
             Life::Unknown => return Action::Wait(now_ms + 2 * TICK_MS),
             Life::Silent => return Action::TurnUnhealthy,
             Life::Dead => return Action::Expire,
             Life::Heard => {}
         }
-        let mut next = signs.silent_from_ms.saturating_add(timeouts.healthy_ms.min(timeouts.listed_ms));
+        let mut next = signs.due_ms(case) - 1;
         // A pulse doesn't say whether the client of a restored instance is back, and no peer will report that unasked.
-        if signs.member.is_some_and(|node| self.is_peer(node))
+        if signs.member().is_some_and(|node| self.is_peer(node))
             && (slot.is_presumed_dead() || !registry.is_heard(service, slot))
         {
             return Action::Ask(next.saturating_add(1).min(now_ms + ASK_AGAIN_MS));
@@ -155,7 +155,7 @@ impl Expiry {
             next = next.min(now_ms.saturating_add(timeout_ms.max(AGAIN_MS)));
         }
         if self.member.is_some() {
-            let ask_ms = signs.silent_from_ms.saturating_add(timeout_ms / 5 * 4);
+            let ask_ms = signs.silent_from_ms(case).saturating_add(timeout_ms / 5 * 4);
             if now_ms > ask_ms {
                 // Ask the other nodes once more whether they have received a heartbeat. Leave them enough time to
                 // answer before the instance reaches its timeout.

@@ -44,6 +44,8 @@ struct Later {
     since_ms: u64,
     asked_ms: Option<u64>,
     instances: Vec<Placed>,
+    /// How many of the earlier instances at the port have been dealt with. Their commands may still be in the queue.
+    done: usize,
 }
 
 fn at(earlier: &[(u64, Placed)], port: u64) -> impl Iterator<Item = &Placed> + Clone {
@@ -74,7 +76,7 @@ impl Takeovers {
     pub(super) fn note(&mut self, added: Placed, now_ms: u64) {
         let port = self.port_of(&added.1);
         if at(&self.earlier, port).next().is_some() {
-            let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new() };
+            let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new(), done: 0 };
             self.later.entry(port).or_insert(first).instances.push(added);
         }
     }
@@ -108,15 +110,13 @@ impl Takeovers {
                     return true;
                 }
             }
-            for placed @ (service, slot) in earlier.filter(|placed| is_undecided(placed)) {
-                let (key, last_beat_ms) = (slot.key(service.key()), slot.last_beat_ms());
-                if is_heard(placed) || !slot.presume_dead(last_beat_ms) {
+            let rest = earlier.enumerate().skip(later.done);
+            for (index, placed @ (service, slot)) in rest.filter(|(_, placed)| is_undecided(placed)) {
+                let presume = Command::Presume { key: slot.key(service.key()), last_beat_ms: slot.last_beat_ms() };
+                if is_heard(placed) || left == 0 || !post(presume) {
                     return true;
                 }
-                if left == 0 || !post(Command::TurnUnhealthy { key, last_beat_ms }) {
-                    slot.end_presumption();
-                    return true;
-                }
+                later.done = index + 1;
                 left -= 1;
                 tracing::warn!(
                     // This target is released, so log filters may name it.

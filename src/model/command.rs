@@ -142,6 +142,10 @@ pub enum Command {
     Configuration(ConfigurationChange),
     /// Works like [`Patch`](Self::Patch), but keeps the keys of the metadata that it doesn't name.
     Amend(Address, Patch),
+    /// Presumes an ephemeral instance dead, so that clients don't get it. The command does nothing if a heartbeat has
+    /// arrived since `last_beat_ms`.
+    #[doc(hidden)]
+    Presume { key: InstanceKey, last_beat_ms: u64 },
 }
 
 impl Command {
@@ -153,6 +157,7 @@ impl Command {
             self,
             Command::TurnHealthy(_)
                 | Command::TurnUnhealthy { .. }
+                | Command::Presume { .. }
                 | Command::Expire { .. }
                 | Command::CheckedHealth { .. }
                 | Command::PutBack(..)

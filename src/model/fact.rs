@@ -109,46 +109,91 @@ pub struct Fact {
 /// heartbeat.
 pub const SAME_BEAT_MS: u64 = 1_000;
 
-/// This age marks a [verdict](Fact::is_verdict). It never travels between nodes.
-const VERDICT_AGE_MS: u64 = u64::MAX;
-/// This age says that the sender presumes a connected client dead. Earlier releases take it for a very old sign of life.
-pub(crate) const PRESUMED_AGE_MS: u64 = u64::MAX - 1;
+/// What [`Fact::age_ms`] says. The greatest numbers are markers, which earlier releases take for very old signs of life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Age {
+    /// The sender has heard nothing of the client since its start.
+    Unheard,
+    /// The last sign of life was this many ms ago.
+    Heard(u64),
+    /// The sender has read the health of a persistent instance at this position of the Raft log.
+    Position(u64),
+    /// The sender presumed a connected client dead when it sent the copy. Only a delay of 0 travels between nodes.
+    Presumed { delay_ms: u16 },
+    /// The instance had expired or was presumed dead on the member to which its client was connected. That member has
+    /// waited for the client, so no other one has to. This never travels between nodes.
+    Verdict { delay_ms: u16 },
+}
+
+impl Age {
+    /// Returns the value of [`Fact::age_ms`].
+    pub(crate) fn encode(self) -> Option<u64> {
+        match self {
+            Self::Unheard => None,
+            Self::Heard(number) | Self::Position(number) => Some(number),
+            Self::Verdict { delay_ms } => Some(u64::MAX - 2 * u64::from(delay_ms)),
+            Self::Presumed { delay_ms } => Some(u64::MAX - 2 * u64::from(delay_ms) - 1),
+        }
+    }
+
+    /// Returns the age with which a copy arrives that has been on its way for `delay_ms`.
+    pub(crate) fn delayed(self, delay_ms: u64) -> Self {
+        match self {
+            Self::Heard(age_ms) => Self::Heard(age_ms.saturating_add(delay_ms)),
+            Self::Presumed { .. } => Self::Presumed { delay_ms: delay_ms.try_into().unwrap_or(u16::MAX) },
+            Self::Unheard | Self::Position(_) | Self::Verdict { .. } => self,
+        }
+    }
+}
 
 impl Fact {
+    pub(crate) fn age(&self) -> Age {
+        let Some(number) = self.age_ms else { return Age::Unheard };
+        match u16::try_from((u64::MAX - number) / 2) {
+            _ if !self.key.ephemeral => Age::Position(number),
+            Ok(delay_ms) if number % 2 == 1 => Age::Verdict { delay_ms },
+            Ok(delay_ms) => Age::Presumed { delay_ms },
+            Err(_) => Age::Heard(number),
+        }
+    }
+
     /// Notes that this copy has come from the member with the number `node`.
     #[doc(hidden)]
     pub fn note_sender(&mut self, node: u32) {
         let is_its_client = self.instance.connected_client().is_some_and(|client| client.node == node);
-        if is_its_client && (self.instance.version.is_expired() || self.is_presumed()) {
-            self.age_ms = Some(VERDICT_AGE_MS);
-        } else if self.is_presumed() {
-            self.age_ms = None;
-        }
+        let age = match self.age() {
+            Age::Presumed { delay_ms } if is_its_client => Age::Verdict { delay_ms },
+            _ if is_its_client && self.instance.version.is_expired() => Age::Verdict { delay_ms: 0 },
+            Age::Presumed { .. } => Age::Unheard,
+            unchanged => unchanged,
+        };
+        self.age_ms = age.encode();
     }
 
     fn is_presumed(&self) -> bool {
-        self.age_ms == Some(PRESUMED_AGE_MS)
+        matches!(self.age(), Age::Presumed { .. })
     }
 
-    /// Whether the instance has expired or is presumed dead on the member to which its client was connected. That
-    /// member has waited for the client, so no other one has to.
     pub(crate) fn is_verdict(&self) -> bool {
-        self.age_ms == Some(VERDICT_AGE_MS)
+        matches!(self.age(), Age::Verdict { .. })
     }
 
     /// Returns whether this copy of an instance contains news compared with `other`. That is the case if its version is
     /// greater, if it reports a later heartbeat of the client, or if the overrides differ. For a connected client, it
     /// is also news if a copy of the same version has ended, is presumed dead or has another health.
     pub fn is_later_than(&self, other: &Self) -> bool {
-        let is_younger =
-            |age_ms: u64| other.age_ms.is_none_or(|other_ms| age_ms.saturating_add(SAME_BEAT_MS) <= other_ms);
+        let is_younger = match (self.age(), other.age()) {
+            (Age::Heard(age_ms), Age::Heard(other_ms)) => age_ms.saturating_add(SAME_BEAT_MS) <= other_ms,
+            (Age::Heard(_), _) => true,
+            (age, other_age) => age != Age::Unheard && other_age == Age::Unheard,
+        };
         let [mine, theirs] = [self, other].map(|fact| fact.instance.layers().map(|layers| &layers.over));
         let has_presumption = self.is_presumed() && !other.is_presumed();
         let (one, other) = (&self.instance, &other.instance);
         let differs = (one.removed, one.healthy) != (other.removed, other.healthy) || has_presumption;
         let is_tie = one.version == other.version && differs;
         let is_disputed = is_tie && one.connected_client().is_some();
-        one.version > other.version || mine != theirs || is_disputed || self.age_ms.is_some_and(is_younger)
+        one.version > other.version || mine != theirs || is_disputed || is_younger
     }
 }
 

@@ -46,13 +46,13 @@ pub(super) async fn judge(app: Arc<App>, max_downtime_ms: u64) {
 /// Presumes an instance dead if it needs signs of life and has none. Returns whether it was healthy until then.
 async fn presume_dead(app: &App, service: &Service, slot: &Slot) -> bool {
     let is_unheard = slot.is_ephemeral() && !slot.with(Instance::is_marked) && service.heard_ms(slot) == 0;
-    if !is_unheard || !slot.presume_dead(0) {
+    if !is_unheard {
         return false;
     }
     let was_healthy = slot.with(|known| known.healthy);
     // This only fails while the queue is full, or the node stops.
-    while app.commit.run(Command::TurnUnhealthy { key: slot.key(service.key()), last_beat_ms: 0 }).await.is_err() {
+    while app.commit.run(Command::Presume { key: slot.key(service.key()), last_beat_ms: 0 }).await.is_err() {
         sleep(PAUSE).await;
     }
-    was_healthy
+    was_healthy && slot.is_presumed_dead()
 }

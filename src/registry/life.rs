@@ -1,8 +1,18 @@
 //! Decides whether the client of an ephemeral instance is alive.
 //!
-//! [`Registry::signs`] collects what this node knows about a client, and [`life`] draws the conclusion. The timers of
-//! `health` and the keeper of connected clients both ask here, each with its own [`Timeouts`]. The first row that fits
-//! decides:
+//! [`Registry::signs`] collects what this node knows about a client, and [`life`] draws the conclusion. Each caller names
+//! its [`Case`], which says from when on the silence counts, and how long it may be:
+//!
+//! | case | the silence counts from | timeout |
+//! |---|---|---|
+//! | [timer](Case::Timer) | the last sign of life | that of the instance |
+//! | [silent connection](Case::SilentConnection), whose port is lost too | its last message | 15 s |
+//! | any other silent connection | its last message | 25 s |
+//! | a silent connection that the node could not hear for a while | the end of that time | at least that of the instance |
+//! | [silent port](Case::SilentPort) of a lost member's client | the first unanswered probe | 30 s |
+//! | [rival](Case::Rival) of a connection | the last heartbeat | a second less than that of the instance |
+//!
+//! The first row that fits then decides:
 //!
 //! | what this node knows | result |
 //! |---|---|
@@ -27,23 +37,53 @@ pub(crate) const QUIET_MS: u64 = 5_500;
 /// An idle client is heard up to this many ms after its question has become due, because the node only asks once a
 /// second.
 const ASKING_MS: u64 = 1_500;
+/// The instance of a lost member's client is unhealthy when its port has been silent for this many ms.
+const SILENT_PORT_MS: u64 = 30_000;
+/// A connection takes an instance back from a silent HTTP client this many ms before that client's timeout.
+const RIVAL_MARGIN_MS: u64 = 1_000;
 
 /// What a node knows about the client of one instance. All times are in ms.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Signs {
     /// The number of the member that had the client's connection. `None` for a client that sends heartbeats.
-    pub(crate) member: Option<u32>,
-    pub(crate) is_held: bool,
+    member: Option<u32>,
+    is_held: bool,
     /// Whether a peer lists the address in its pulse.
-    pub(crate) is_shared: bool,
+    is_shared: bool,
+    /// The silence after which the instance is unhealthy, by its registration.
+    timeout_ms: u64,
     /// The latest sign of life, or 0 if there was none.
-    pub(crate) heard_ms: u64,
+    heard_ms: u64,
     /// The time from which the silence counts. It is later than `heard_ms` if this node couldn't listen in between.
-    pub(crate) silent_from_ms: u64,
+    silent_from_ms: u64,
+    /// The end of the latest time in which clients may have been unable to reach this node.
+    excused_ms: u64,
     /// Since when this member has been cut off from the majority.
-    pub(crate) cut_since_ms: Option<u64>,
+    cut_since_ms: Option<u64>,
     /// For how long no other machine has sent anything, if that may be the cause of this silence.
-    pub(crate) quiet_ms: Option<u64>,
+    quiet_ms: Option<u64>,
+}
+
+/// Why somebody asks whether a client lives. All times are in ms.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Case {
+    /// The timer of the instance has ended.
+    Timer(Timeouts),
+    /// All connections that hold the instance have left a question unanswered.
+    SilentConnection {
+        /// Their latest message.
+        heard_ms: u64,
+        /// Since when the node has read its connections without a break.
+        reading_since_ms: u64,
+        rhythm: Rhythm,
+        /// Whether the port has been open, and now accepts no connection. Only with that evidence is the client given
+        /// up before its connection is.
+        is_port_lost: bool,
+    },
+    /// The client's member is lost, and the port of its instance has not answered since this time.
+    SilentPort { since_ms: u64 },
+    /// A client that sends heartbeats has registered an address that a connection holds.
+    Rival,
 }
 
 /// The longest silences that a caller accepts, in ms.
@@ -59,17 +99,56 @@ pub(crate) struct Timeouts {
 
 impl Timeouts {
     /// Returns the timeouts of a caller that removes nothing.
-    pub(crate) fn of_health(healthy_ms: u64) -> Self {
+    fn of_health(healthy_ms: u64) -> Self {
         Self { healthy_ms, listed_ms: u64::MAX, cut_off_ms: 0, quiet_ms: QUIET_MS }
     }
+}
 
-    /// Returns the timeouts of a silent connection. `is_port_lost` says whether the port of its instance has been open,
-    /// and now accepts no connection. Only with that evidence is the client given up before its connection is.
-    pub(crate) fn of_silence(rhythm: Rhythm, is_port_lost: bool) -> Self {
-        let is_early = is_port_lost && rhythm == Rhythm::Quick;
-        let healthy_ms = if is_early { DEFAULT_BEAT_TIMEOUT_MS } else { MAX_SILENCE_MS };
-        let quiet_ms = QUIET_MS.min(healthy_ms - rhythm.silent_ms() - ASKING_MS);
-        Self { quiet_ms, ..Self::of_health(healthy_ms) }
+impl Signs {
+    pub(crate) fn member(&self) -> Option<u32> {
+        self.member
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.cut_since_ms.is_some()
+    }
+
+    /// Whether the loss of this node's network would explain the silence.
+    pub(crate) fn may_be_isolated(&self) -> bool {
+        self.quiet_ms.is_some()
+    }
+
+    /// Returns the time from which the silence counts.
+    pub(crate) fn silent_from_ms(&self, case: Case) -> u64 {
+        match case {
+            Case::Timer(_) | Case::Rival => self.silent_from_ms,
+            Case::SilentConnection { heard_ms, reading_since_ms, .. } => {
+                heard_ms.max(reading_since_ms).max(self.excused_ms)
+            }
+            Case::SilentPort { since_ms } => self.silent_from_ms.max(since_ms),
+        }
+    }
+
+    /// Returns the first moment at which the client no longer counts as heard.
+    pub(crate) fn due_ms(&self, case: Case) -> u64 {
+        let timeouts = self.timeouts(case);
+        self.silent_from_ms(case).saturating_add(timeouts.healthy_ms.min(timeouts.listed_ms)).saturating_add(1)
+    }
+
+    fn timeouts(&self, case: Case) -> Timeouts {
+        match case {
+            Case::Timer(timeouts) => timeouts,
+            Case::SilentConnection { heard_ms, rhythm, is_port_lost, .. } => {
+                let is_early = is_port_lost && rhythm == Rhythm::Quick;
+                let usual_ms = if is_early { DEFAULT_BEAT_TIMEOUT_MS } else { MAX_SILENCE_MS };
+                let quiet_ms = QUIET_MS.min(usual_ms - rhythm.silent_ms() - ASKING_MS);
+                // A client that may have been unable to reach this node has the same time as after a restart.
+                let healthy_ms = if self.excused_ms > heard_ms { usual_ms.max(self.timeout_ms) } else { usual_ms };
+                Timeouts { quiet_ms, ..Timeouts::of_health(healthy_ms) }
+            }
+            Case::SilentPort { .. } => Timeouts::of_health(SILENT_PORT_MS - 1),
+            Case::Rival => Timeouts::of_health(self.timeout_ms.saturating_sub(RIVAL_MARGIN_MS + 1)),
+        }
     }
 }
 
@@ -87,13 +166,14 @@ pub(crate) enum Life {
 }
 
 /// Judges a client at `now_ms`.
-pub(crate) fn life(signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
-    let silence_ms = now_ms.saturating_sub(signs.silent_from_ms);
+pub(crate) fn life(signs: &Signs, case: Case, now_ms: u64) -> Life {
+    let timeouts = signs.timeouts(case);
+    let silence_ms = now_ms.saturating_sub(signs.silent_from_ms(case));
     // A cut-off member asks its connected clients to move, so the end of a connection proves nothing.
     let may_be_elsewhere = |cut_ms| signs.member.is_some() || signs.heard_ms <= cut_ms;
     let is_cut_off = silence_ms <= timeouts.cut_off_ms && signs.cut_since_ms.is_some_and(may_be_elsewhere);
     let may_be_isolated = signs.quiet_ms.is_some_and(|quiet_ms| quiet_ms >= timeouts.quiet_ms);
-    if signs.is_held {
+    if signs.is_held && !matches!(case, Case::SilentConnection { .. }) {
         Life::Held
     } else if silence_ms <= timeouts.healthy_ms.min(timeouts.listed_ms) {
         Life::Heard
@@ -109,14 +189,16 @@ pub(crate) fn life(signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
 impl Registry {
     /// Collects what this node knows about the client of a listed instance.
     pub(crate) fn signs(&self, service: &Service, slot: &Slot, now_ms: u64) -> Signs {
-        let member = slot.with(member_of);
+        let (member, timeout_ms) = slot.with(|known| (member_of(known), known.beat_timeout_ms()));
         let hash = || digest::of_pair(service.number(), slot.address());
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
             is_shared: member.is_some() && self.leases.is_shared(hash),
+            timeout_ms,
             heard_ms: service.heard_ms(slot),
             silent_from_ms: self.hearing.unchecked.paused_until_ms(hash, self.silent_from_ms(service, slot)),
+            excused_ms: self.hearing.excused_ms().max(self.hearing.cut_until_ms()),
             cut_since_ms: self.hearing.cut_since_ms(now_ms),
             quiet_ms: slot.is_remote().then(|| self.hearing.isolation.quiet_ms(service, now_ms)).flatten(),
         }
@@ -124,8 +206,8 @@ impl Registry {
 
     /// Works like [`life`], for a caller that would take the instance from clients. That may have to wait for a look
     /// at the network, which this call asks for.
-    pub(crate) fn verdict(&self, signs: &Signs, timeouts: Timeouts, now_ms: u64) -> Life {
-        let life = life(signs, timeouts, now_ms);
+    pub(crate) fn verdict(&self, signs: &Signs, case: Case, now_ms: u64) -> Life {
+        let life = life(signs, case, now_ms);
         if life == Life::Unknown && signs.quiet_ms.is_some() {
             self.hearing.isolation.ask();
         }
@@ -134,34 +216,4 @@ impl Registry {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::Life::{Dead, Heard, Held, Silent, Unknown};
-    use super::*;
-
-    #[test]
-    fn each_kind_of_client_is_judged_by_its_silence() {
-        let timeouts = Timeouts { healthy_ms: 15, listed_ms: 30, cut_off_ms: 180, quiet_ms: 5 };
-        let beating = Signs { heard_ms: 100, silent_from_ms: 100, ..Signs::default() };
-        let connected = Signs { member: Some(2), ..beating };
-        let cut_at = |since_ms, signs| Signs { cut_since_ms: Some(since_ms), ..signs };
-        let times = [115, 116, 130, 131, 280, 281];
-        let cases = [
-            ("beating", beating, [Heard, Silent, Silent, Dead, Dead, Dead]),
-            ("disconnected", connected, [Heard, Silent, Silent, Dead, Dead, Dead]),
-            ("held", Signs { is_held: true, ..connected }, [Held; 6]),
-            ("held in a cut", cut_at(100, Signs { is_held: true, ..connected }), [Held; 6]),
-            ("shared", Signs { is_shared: true, ..connected }, [Heard, Unknown, Unknown, Unknown, Unknown, Unknown]),
-            ("in a short quiet", Signs { quiet_ms: Some(4), ..beating }, [Heard, Silent, Silent, Dead, Dead, Dead]),
-            ("isolated", Signs { quiet_ms: Some(5), ..beating }, [Heard, Unknown, Unknown, Unknown, Unknown, Unknown]),
-            ("after a pause", Signs { silent_from_ms: 115, ..beating }, [Heard, Heard, Heard, Silent, Dead, Dead]),
-            ("heard before a cut", cut_at(100, beating), [Heard, Unknown, Unknown, Unknown, Unknown, Dead]),
-            ("heard in a cut", cut_at(99, beating), [Heard, Silent, Silent, Dead, Dead, Dead]),
-            ("disconnected in a cut", cut_at(99, connected), [Heard, Unknown, Unknown, Unknown, Unknown, Dead]),
-        ];
-        for (name, signs, expected) in cases {
-            assert_eq!(times.map(|now_ms| life(&signs, timeouts, now_ms)), expected, "{name}");
-        }
-        assert_eq!(life(&beating, Timeouts::of_health(15), u64::MAX), Silent);
-        assert_eq!(life(&beating, Timeouts { listed_ms: 5, ..timeouts }, 106), Dead);
-    }
-}
+mod tests;

@@ -267,7 +267,8 @@ impl Slot {
         self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0
     }
 
-    /// Presumes the instance dead. Returns `false` and notes nothing if a heartbeat has come since `last_beat_ms`.
+    /// Presumes the instance dead. Returns `false` and notes nothing if a heartbeat has come since `last_beat_ms`. Only
+    /// the committer calls this, and everybody else sends it a command.
     pub(crate) fn presume_dead(&self, last_beat_ms: u64) -> bool {
         self.decide(last_beat_ms, PRESUMED_DEAD)
     }

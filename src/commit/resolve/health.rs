@@ -62,9 +62,14 @@ pub(super) fn turn_healthy(registry: &Registry, key: &InstanceKey) -> Resolved {
 /// heartbeat has arrived.
 pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
     let Some(found) = silent(registry, key, last_beat_ms) else { return Resolved::nothing() };
-    let is_presumed_dead = found.slot.as_deref().is_some_and(Slot::is_presumed_dead);
-    let concealment = Step::conceal(&found).filter(|_| is_presumed_dead);
-    Resolved::unchecked(Step::health(found, false).or(concealment))
+    Resolved::unchecked(Step::health(found, false))
+}
+
+/// Presumes an instance dead. Does nothing if a heartbeat has arrived after `last_beat_ms`.
+pub(super) fn presume(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
+    let steps = Step::presume(registry.look_up(key));
+    // The steps have read the time of the last heartbeat too, so this check has to follow them.
+    if silent(registry, key, last_beat_ms).is_some() { Resolved::unchecked(steps) } else { Resolved::nothing() }
 }
 
 /// Removes an instance, because its client has been silent since `last_beat_ms`. Does nothing if a later heartbeat has

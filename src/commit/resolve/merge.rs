@@ -22,7 +22,7 @@ use super::{Resolved, Source, Step, connected};
 use crate::commit::stamp::known;
 use crate::model::clock::LATEST_US;
 use crate::model::command::{Facts, Outcome};
-use crate::model::fact::{Fact, SAME_BEAT_MS, Version};
+use crate::model::fact::{Age, Fact, SAME_BEAT_MS, Version};
 use crate::model::parts::State;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Slot, fingerprint, is_cluster_name, is_storable_name};
@@ -96,7 +96,7 @@ impl Merger<'_> {
             // Raft replicates persistent instances, but not the results of health checks. So only adopt the health from
             // the received copy. Without checks, operators set it through Raft, and a sender at another position of the
             // log may not know of that. At the same position, only the last check can have left a difference.
-            if !self.registry.is_unchecked(key) || fact.age_ms == Some(self.registry.raft_position()) {
+            if !self.registry.is_unchecked(key) || fact.age() == Age::Position(self.registry.raft_position()) {
                 self.steps.extend(Step::health(found, fact.instance.healthy));
             }
             return;
@@ -111,9 +111,11 @@ impl Merger<'_> {
             );
             return;
         }
-        // A heartbeat time of 0 means that there was no heartbeat. So use at least 1 here.
-        let reported_ms =
-            fact.age_ms.filter(|_| !fact.is_verdict()).map_or(0, |age_ms| self.now_ms.saturating_sub(age_ms).max(1));
+        let reported_ms = match fact.age() {
+            // A heartbeat time of 0 means that there was no heartbeat. So use at least 1 here.
+            Age::Heard(age_ms) => self.now_ms.saturating_sub(age_ms).max(1),
+            Age::Unheard | Age::Position(_) | Age::Presumed { .. } | Age::Verdict { .. } => 0,
+        };
         let mine = known(self.registry, key, &found);
         let heard_ms = reported_ms.max(heard_ms(&found));
         let is_newer = mine.as_ref().is_none_or(|mine| self.is_newer(&fact.instance, mine));
@@ -146,14 +148,15 @@ impl Merger<'_> {
 
     /// Presumes a client dead if its own member does, unless this node knows better.
     fn follow_presumption(&mut self, fact: &Fact) {
-        if !fact.is_verdict() || !fact.instance.is_listed() || fact.instance.healthy || self.holds(fact) {
+        let Age::Verdict { delay_ms } = fact.age() else { return };
+        let found = self.registry.look_up(&fact.key);
+        let is_overtaken = heard_ms(&found) > self.now_ms.saturating_sub(delay_ms.into());
+        if !fact.instance.is_listed() || fact.instance.healthy || self.holds(fact) || is_overtaken {
             return;
         }
-        let found = self.registry.look_up(&fact.key);
         let offered = found.slot.as_ref().and_then(|slot| slot.for_clients());
         if offered.is_some_and(|mine| mine.version <= fact.instance.version) {
-            self.steps.extend(Step::conceal(&found));
-            self.steps.extend(Step::health(found, false));
+            self.steps.extend(Step::presume(found));
         }
     }
 

@@ -208,8 +208,7 @@ fn members_presume_dead_what_the_holder_does_until_a_later_sign_of_life() {
         members.report(HOLDER, 1);
         members.report(HOLDER, 2);
         let slot = members.0[HOLDER].find(&key_at("a")).unwrap();
-        assert!(slot.presume_dead(slot.last_beat_ms()));
-        members.run(HOLDER, Command::TurnUnhealthy { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
+        members.run(HOLDER, Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
         assert_eq!(members.report(HOLDER, 1), [false, false, true]);
         for (from, to) in [(2, HOLDER), (2, 1), (1, 2)] {
             assert_eq!(members.report(from, to), [false, false, true], "from {from} to {to}");
@@ -220,5 +219,26 @@ fn members_presume_dead_what_the_holder_does_until_a_later_sign_of_life() {
         assert_eq!(members.report(1, HOLDER), [true, false, false]);
         assert_eq!(members.report(HOLDER, 1), [true, true, false]);
         assert_eq!(members.report(1, 2), [true; 3]);
+    }
+}
+
+#[test]
+fn a_late_presumption_counts_unless_a_sign_of_life_has_overtaken_it() {
+    for is_overtaken in [false, true] {
+        let mut members = Members::new();
+        let slot = members.0[HOLDER].find(&key_at("a")).unwrap();
+        members.run(HOLDER, Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
+        let sent_ms = members.1;
+        let now = Now { awake_ms: sent_ms, cluster_us: 0, wall_ms: 0 };
+        let mut late = members.0[HOLDER].known(&key_at("a"), now).unwrap();
+        if is_overtaken {
+            slot.touch(sent_ms + 500);
+            members.run(HOLDER, Command::TurnHealthy(key_at("a")));
+            members.report(HOLDER, 1);
+        }
+        late.age_ms = late.age().delayed(members.1 + 1_000 - sent_ms).encode();
+        late.note_sender(HOLDER as u32);
+        members.run(1, Command::Merge(Facts { services: Vec::new(), instances: vec![late] }));
+        assert_eq!(members.0[1].find(&key_at("a")).unwrap().for_clients().is_some(), is_overtaken);
     }
 }

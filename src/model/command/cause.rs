@@ -28,7 +28,7 @@ impl From<&Command> for Cause {
     fn from(command: &Command) -> Self {
         match command {
             Command::TurnHealthy(_) => Cause::Beat,
-            Command::TurnUnhealthy { .. } | Command::Expire { .. } => Cause::Silence,
+            Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => Cause::Silence,
             Command::Bury(..) => Cause::Death,
             Command::CheckedHealth { .. } => Cause::Check,
             Command::SetHealth(..) => Cause::HealthRequest,

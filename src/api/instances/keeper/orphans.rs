@@ -15,15 +15,13 @@ use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::parts::State;
 use crate::model::{Instance, InstanceKey};
-use crate::registry::life::{Life, Timeouts, life};
+use crate::registry::life::{Case, Life, life};
 use crate::registry::{Lookup, Registry};
 
 /// The longest pause between two looks at an orphan, in ms.
 const LONGEST_PAUSE_MS: u64 = 800;
 /// Members that are in touch again have compared their data after this many ms.
 const REUNION_MS: u64 = 15_000;
-/// The instance of a lost member's client is unhealthy when its port has been silent for this many ms.
-const SILENT_PORT_MS: u64 = 30_000;
 /// A node that runs alone deletes up to this many old records at a time.
 const MAX_FORGOTTEN: usize = 65_536;
 
@@ -61,14 +59,13 @@ impl Orphan {
             slot.touch(now_ms);
             return Some(Command::TurnHealthy(key));
         }
-        let mut signs = registry.signs(&service, &slot, now_ms);
-        let counts =
-            port == Port::Silent && signs.cut_since_ms.is_none() && registry.settings().switches().health_check_enabled;
+        let signs = registry.signs(&service, &slot, now_ms);
+        let counts = port == Port::Silent && !signs.is_cut_off() && registry.settings().switches().health_check_enabled;
         let since_ms = since_ms.filter(|_| counts).unwrap_or(now_ms);
         self.silent = Some((seen, since_ms));
-        signs.silent_from_ms = signs.silent_from_ms.max(since_ms);
-        if life(&signs, Timeouts::of_health(SILENT_PORT_MS - 1), now_ms) != Life::Silent {
-            self.retry.due_ms = self.retry.due_ms.min(signs.silent_from_ms + SILENT_PORT_MS);
+        let case = Case::SilentPort { since_ms };
+        if life(&signs, case, now_ms) != Life::Silent {
+            self.retry.due_ms = self.retry.due_ms.min(signs.due_ms(case));
             return None;
         }
         is_healthy.then(|| Command::TurnUnhealthy { key, last_beat_ms: slot.last_beat_ms() })

@@ -1,7 +1,7 @@
 //! Takes an instance from callers while the connections that hold it are silent, because its machine may have died.
 //!
 //! A *silence* begins when all holders have left a question unanswered. The node then probes the port, and
-//! [`Timeouts::of_silence`] says when the instance is presumed dead. The silence ends with a sign of life, or if the
+//! [`Case::SilentConnection`] says when the instance is presumed dead. The silence ends with a sign of life, or if the
 //! client ends its connection. It goes on if this node does that.
 //!
 //! An accepted probe shows that the process is only busy, and is the last one of this silence. A busy process accepts
@@ -15,8 +15,8 @@ use super::{Keeper, Port, Probe, Task, address};
 use crate::model::InstanceKey;
 use crate::model::command::Command;
 use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
-use crate::registry::life::{Life, Signs, Timeouts};
-use crate::registry::{Arrival, Lookup, Registry, Service, Slot};
+use crate::registry::life::{Case, Life};
+use crate::registry::{Arrival, Lookup, Service, Slot};
 
 /// A port is probed again, and a lost command is repeated, after this many ms.
 const AGAIN_MS: u64 = 2_000;
@@ -83,16 +83,9 @@ impl Silence {
         is_due
     }
 
-    fn is_fatal(&self, registry: &Registry, service: &Service, slot: &Slot, from_ms: u64, now_ms: u64) -> bool {
-        let mut timeouts = Timeouts::of_silence(self.rhythm, matches!(self.port, Port::Silent | Port::Refused));
-        let excused_ms = registry.hearing().excused_ms().max(registry.hearing().cut_until_ms());
-        if excused_ms > self.heard_ms {
-            // The client may have been unable to reach this node, so it has the same time as after a restart.
-            timeouts.healthy_ms = timeouts.healthy_ms.max(slot.with(|known| known.beat_timeout_ms()));
-        }
-        let silent_from_ms = self.heard_ms.max(from_ms).max(excused_ms);
-        let signs = Signs { is_held: false, silent_from_ms, ..registry.signs(service, slot, now_ms) };
-        registry.verdict(&signs, timeouts, now_ms) == Life::Silent
+    fn case(&self, reading_since_ms: u64) -> Case {
+        let is_port_lost = matches!(self.port, Port::Silent | Port::Refused);
+        Case::SilentConnection { heard_ms: self.heard_ms, reading_since_ms, rhythm: self.rhythm, is_port_lost }
     }
 }
 
@@ -157,11 +150,10 @@ impl Keeper {
             return false;
         }
         let last_beat_ms = slot.last_beat_ms();
-        if silence.is_fatal(&self.registry, service, slot, self.silences.reading_since_ms, now_ms)
-            && slot.presume_dead(last_beat_ms)
-        {
+        let signs = self.registry.signs(service, slot, now_ms);
+        if self.registry.verdict(&signs, silence.case(self.silences.reading_since_ms), now_ms) == Life::Silent {
             silence.presumed_ms = Some(now_ms);
-            self.tasks.push(Task::Run(Command::TurnUnhealthy { key: key.clone(), last_beat_ms }.into()));
+            self.tasks.push(Task::Run(Command::Presume { key: key.clone(), last_beat_ms }.into()));
         }
         false
     }

@@ -18,7 +18,7 @@ use crate::model::fact::Stamp;
 use crate::model::parts::{Parts, State};
 use crate::model::return_time::Rhythm;
 use crate::model::{Instance, InstanceKey};
-use crate::registry::life::{Life, Timeouts, life};
+use crate::registry::life::{Case, Life, life};
 use crate::registry::{Arrival, Lookup};
 
 /// A deregistration takes effect if the other connections that hold the instance were asked, and stay silent for this
@@ -28,8 +28,6 @@ const DOUBT_MS: u64 = 6_000;
 const LONGEST_PAUSE_MS: u64 = 30_000;
 /// A tick begins at most this many of those attempts. Thousands of closed ports would otherwise take a whole core.
 const MAX_PROBES: usize = 64;
-/// A connection takes an instance back from a silent HTTP client this many ms before that client's timeout.
-const MARGIN_MS: u64 = 1_000;
 
 /// The wait for a sign of life from the clients that hold an instance.
 #[derive(Clone, Copy)]
@@ -180,8 +178,7 @@ impl Keeper {
 
     fn is_beating(&self, key: &InstanceKey, now_ms: u64) -> bool {
         let Lookup { service: Some(service), slot: Some(slot) } = self.registry.look_up(key) else { return false };
-        let Some(healthy_ms) = slot.with(Instance::beat_timeout_ms).checked_sub(MARGIN_MS + 1) else { return false };
-        life(&self.registry.signs(&service, &slot, now_ms), Timeouts::of_health(healthy_ms), now_ms) == Life::Heard
+        life(&self.registry.signs(&service, &slot, now_ms), Case::Rival, now_ms) == Life::Heard
     }
 
     pub(super) fn put_back(&self, key: &InstanceKey, seen: Option<Stamp>) -> Option<Command> {

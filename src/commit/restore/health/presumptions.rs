@@ -58,15 +58,6 @@ fn offered_by(step: &Step) -> Option<u64> {
     }
 }
 
-/// Whether this step takes an instance out of the lists because it is presumed dead.
-fn presumes(step: &Step) -> bool {
-    match step {
-        Step::SetHealth { slot, healthy: false, .. } => slot.is_presumed_dead(),
-        Step::Conceal(..) => true,
-        _ => false,
-    }
-}
-
 /// Opens the file, lets `write` change it, and syncs it.
 fn update(dir: &DataDir, may_create: bool, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     let file =
@@ -105,7 +96,7 @@ impl HealthNotes {
         let Some(dir) = &self.dir else { return };
         let mut cleared = Vec::new();
         for step in steps {
-            self.is_behind |= presumes(step);
+            self.is_behind |= matches!(step, Step::Conceal(..));
             if !self.cells.is_empty() {
                 cleared.extend(offered_by(step).and_then(|hash| self.cells.remove(&hash)));
             }
