@@ -15,7 +15,7 @@
 //! | [`liveness`] | a time that survives a kill without a write to the disk |
 //! | [`mount`] | the file system that a path leads to |
 //! | [`signals`] | requests to stop and to reload |
-//! | [`network`] | ports, the name of the host, and the errors of sockets |
+//! | [`network`] | ports, the name and the addresses of the host, and the errors of sockets |
 //! | [`systemd`] | messages to the service manager |
 //! | [`task`] | background tasks, and work on the threads that may block |
 //!

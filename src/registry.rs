@@ -36,6 +36,7 @@ pub(crate) mod isolation;
 mod leases;
 pub(crate) mod life;
 mod lists;
+mod machines;
 mod names;
 mod namespace;
 mod numbers;
@@ -125,6 +126,7 @@ pub struct Registry {
     began_ms: AtomicU64,
     hearing: Hearing,
     leases: Leases,
+    machines: machines::Machines,
 }
 
 /// The result of looking up an instance: its service, and the instance itself. Either is `None` if it wasn't found.
@@ -520,6 +522,7 @@ impl Registry {
         let slot = service.remove(key, found.slot)?;
         self.instances.fetch_sub(1, Ordering::Relaxed);
         self.held.note_removal(key);
+        self.note_origin(&slot, false);
         Some(Change::Removed { service, slot, cause: Cause::Request })
     }
 

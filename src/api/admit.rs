@@ -59,7 +59,7 @@ enum Who {
 }
 
 impl App {
-    /// Notes a request of any kind, because one from another machine shows that this node has its network.
+    /// Notes a request of a client or a person, because one from another machine shows that this node has its network.
     #[inline]
     pub(crate) fn note_request(&self, conn: &Conn) {
         if conn.origin().is_remote() {

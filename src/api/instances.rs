@@ -177,7 +177,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     let registered = if let Command::Register(key, _) = &command { Some(key.clone()) } else { None };
     // Some clients send no heartbeats, and register again and again.
     if let Some(slot) = registered.as_ref().and_then(|key| app.registry.find(key)) {
-        beats::note_origin(&slot, admitted);
+        beats::note_origin(&app.registry, &slot, admitted);
     }
     api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await?;
     if let Some(key) = registered {

@@ -51,7 +51,7 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
             service.note_presumption();
             Change::Presumption { service }
         }),
-        Step::Conceal(service, slot, last_beat_ms) => slot.presume_dead(last_beat_ms).then(|| {
+        Step::Conceal(service, slot, last_beat_ms, why) => slot.presume_dead(last_beat_ms, why).then(|| {
             service.note_presumption();
             Change::Presumption { service }
         }),

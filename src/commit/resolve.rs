@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use self::instance::Keys;
 use crate::error::{Error, Result};
-use crate::model::command::{Command, Outcome, Patch};
+use crate::model::command::{Command, Outcome, Patch, Presumption};
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
@@ -72,7 +72,7 @@ pub(super) enum Step {
     /// Ends the presumption that an instance is dead, because its client is back. This isn't written to disk.
     Revive(Arc<Service>, Arc<Slot>),
     /// Presumes an instance dead, unless it has had a heartbeat after this time. Clients don't get it while it is unhealthy.
-    Conceal(Arc<Service>, Arc<Slot>, u64),
+    Conceal(Arc<Service>, Arc<Slot>, u64, Presumption),
     /// Records that the client is alive, because it has registered the instance again. This isn't written to disk.
     Renew(Arc<Slot>),
     /// Records that another node has received a heartbeat at this time. This isn't written to disk.
@@ -124,9 +124,9 @@ impl Step {
     }
 
     /// Creates the steps that presume an instance dead. It is concealed first, so that no client gets it as unhealthy.
-    fn presume(found: Lookup) -> Vec<Self> {
+    fn presume(found: Lookup, cause: Presumption) -> Vec<Self> {
         let Lookup { service: Some(service), slot: Some(slot) } = &found else { return Vec::new() };
-        let mut steps = vec![Step::Conceal(service.clone(), slot.clone(), slot.last_beat_ms())];
+        let mut steps = vec![Step::Conceal(service.clone(), slot.clone(), slot.last_beat_ms(), cause)];
         steps.extend(Step::health(found, false));
         steps
     }
@@ -229,7 +229,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::SetHealth(address, healthy) => health::set(registry, address, *healthy, stamp),
         Command::TurnHealthy(key) => Ok(health::turn_healthy(registry, key)),
         Command::TurnUnhealthy { key, last_beat_ms } => Ok(health::turn_unhealthy(registry, key, *last_beat_ms)),
-        Command::Presume { key, last_beat_ms } => Ok(health::presume(registry, key, *last_beat_ms)),
+        Command::Presume { key, last_beat_ms, cause } => Ok(health::presume(registry, key, *last_beat_ms, *cause)),
         Command::Expire { key, last_beat_ms } => Ok(health::expire(registry, key, *last_beat_ms)),
         Command::CheckedHealth { key, healthy } => health::checked(registry, key, *healthy),
         Command::CreateService(key, settings) => service::create(visible, key, settings),

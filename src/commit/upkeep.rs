@@ -96,6 +96,7 @@ impl Committer {
                 );
                 // The folder may have been emptied.
                 self.notes.save_presumptions(&self.registry, &mut self.store);
+                self.notes.forget_saved_machines();
                 self.status.set_failure(None);
                 self.retry = None;
             }
@@ -121,6 +122,7 @@ impl Committer {
         }
         self.store.note_ahead(self.time.ahead_ms());
         let stopped_ms = self.store.closing_ms(wall_now_ms());
+        self.notes.save_machines(&self.registry);
         self.notes.write_unhealthy(&self.registry, stopped_ms);
         self.store.close(self.registry.row_count() as u64, stopped_ms)
     }

@@ -3,11 +3,12 @@
 //! The node looks when a remote instance is about to be taken from callers. It is isolated if all of these hold:
 //!
 //! - At least [`MIN_SILENT`] remote instances are silent.
-//! - No other machine has sent a request for [`QUIET_MS`].
+//! - No client or person on another machine has sent a request for [`QUIET_MS`].
 //! - It has tried some of their addresses, and none has accepted or refused the connection.
 //!
-//! Any request from another machine ends the isolation, and all timeouts begin anew. An instance has to be heard again
-//! before it counts for another one, so the requests of a monitor keep no dead instance.
+//! Such a request ends the isolation, and all timeouts begin anew. The instances are then [spared](Slot::is_spared), and
+//! only count for another isolation once any of them has been heard. So the requests of one script keep no dead
+//! instance, but a link may return for a moment and fail again.
 //!
 //! The rule doesn't count missing heartbeats, as Eureka's self-preservation does. There, a scale-down can keep dead
 //! instances listed for good.
@@ -15,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
@@ -33,17 +35,24 @@ const MAX_TRIED: usize = 8;
 const CONNECT_WAIT: Duration = Duration::from_secs(1);
 /// An isolated node looks at this interval in ms which services have a living instance.
 const SURVEY_MS: u64 = 1_000;
+/// After an isolation, the node looks at the same interval whether a spared instance has been heard. It does so for this
+/// many ms, which is more than the timeout of any client.
+const RETURN_MS: u64 = 90_000;
 
 /// Looks for an isolation, and tells the registry what it finds.
 pub(crate) struct Watch {
     reach: Reach,
-    /// An isolation ends after this many ms.
-    longest_ms: u64,
     /// Connects to a port, and returns whether its machine has answered.
     answers: fn(SocketAddr) -> bool,
     /// The time of the request before the quiet that `phase` is about.
     request_ms: u64,
     phase: Phase,
+    /// When the node has last been looked at, in ms.
+    ticked_ms: u64,
+    /// The instances that the last isolation has spared, until one of them is heard.
+    spared: Vec<Arc<Slot>>,
+    /// When they are looked at next, in ms.
+    review_ms: u64,
 }
 
 enum Phase {
@@ -72,8 +81,8 @@ fn is_own(address: SocketAddr) -> bool {
 
 impl Watch {
     pub(crate) fn new(registry: &Registry, reach: Reach, longest_ms: u64) -> Self {
-        registry.hearing().isolation.set(Finding::RuledOut(0));
-        Self { reach, longest_ms, answers, request_ms: 0, phase: Phase::Idle }
+        registry.hearing().isolation.begin(registry.hearing().excused_ms(), longest_ms);
+        Self { reach, answers, request_ms: 0, phase: Phase::Idle, ticked_ms: 0, spared: Vec::new(), review_ms: 0 }
     }
 
     pub(super) fn tick(&mut self, registry: &Registry, now_ms: u64) {
@@ -86,8 +95,8 @@ impl Watch {
                     lasted_ms = now_ms - since_ms,
                     "another machine is heard again; all timeouts begin anew"
                 );
-                registry.hearing().excuse(now_ms);
-                registry.services().iter().flat_map(|service| service.slots()).for_each(|slot| slot.set_remote(false));
+                isolation.note_end(now_ms);
+                self.spare(registry);
                 self.rule_out(registry)
             }
             Phase::Waiting(_) | Phase::Trying(_) if !is_quiet => self.rule_out(registry),
@@ -95,7 +104,7 @@ impl Watch {
             Phase::Trying(attempts) if attempts.iter().all(JoinHandle::is_finished) => {
                 self.conclude(registry, attempts, now_ms)
             }
-            Phase::Isolated { since_ms, .. } if now_ms >= since_ms + self.longest_ms => {
+            Phase::Isolated { since_ms, .. } if now_ms >= since_ms + isolation.longest_ms() => {
                 tracing::warn!(
                     "the isolation has lasted for nacre.restore.max-downtime-ms, so silent instances expire"
                 );
@@ -106,6 +115,29 @@ impl Watch {
             }
             unchanged => unchanged,
         };
+        if !self.spared.is_empty() && now_ms >= self.review_ms {
+            self.review_spared(now_ms >= isolation.ended_ms() + RETURN_MS);
+            self.review_ms = now_ms + SURVEY_MS;
+        }
+        self.ticked_ms = now_ms;
+    }
+
+    /// Marks the remote instances at the end of an isolation, except one whose own heartbeat has ended it.
+    fn spare(&mut self, registry: &Registry) {
+        self.spared = registry.services().iter().flat_map(|service| service.slots()).collect();
+        self.spared.retain(|slot| slot.is_remote());
+        self.spared.iter().for_each(|slot| slot.set_spared(slot.last_beat_ms() < self.ticked_ms));
+    }
+
+    /// Lets all spared instances count again if one of them has been heard, because the outage was real then.
+    fn review_spared(&mut self, is_last_look: bool) {
+        let was_real = self.spared.iter().any(|slot| slot.is_remote() && !slot.is_spared());
+        if was_real {
+            self.spared.iter().for_each(|slot| slot.set_spared(false));
+        }
+        if was_real || is_last_look {
+            self.spared = Vec::new();
+        }
     }
 
     fn rule_out(&self, registry: &Registry) -> Phase {
@@ -119,7 +151,9 @@ impl Watch {
         let mut silent: Vec<_> = registry.services().iter().flat_map(|service| service.slots()).collect();
         // Without expiry, the instances of clients that have died long ago are still there.
         let is_recent = |slot: &Slot| slot.last_beat_ms() + DEFAULT_DELETE_TIMEOUT_MS >= self.request_ms;
-        silent.retain(|slot| slot.is_remote() && (slot.with(|known| known.healthy) || is_recent(slot)));
+        silent.retain(|slot| {
+            slot.is_remote() && !slot.is_spared() && (slot.with(|known| known.healthy) || is_recent(slot))
+        });
         let port_of = |slot: &Slot| Some((ip_of(slot.ip())?, u16::try_from(slot.port()).ok().filter(|it| *it > 0)?));
         let machines: BTreeMap<_, _> = silent.iter().filter_map(|slot| port_of(slot)).collect();
         let addresses = machines.into_iter().map(SocketAddr::from).filter(|it| self.reach.allows(it.ip()));

@@ -18,7 +18,7 @@ use super::expiry::MAX_COMMANDS;
 use super::{AskPeers, Placed};
 use crate::model::Instance;
 use crate::model::address::canonical;
-use crate::model::command::Command;
+use crate::model::command::{Command, Presumption};
 use crate::registry::{Registry, Slot};
 
 /// How long the earlier services of a port have to follow a new one, in ms.
@@ -54,7 +54,7 @@ fn at(earlier: &[(u64, Placed)], port: u64) -> impl Iterator<Item = &Placed> + C
 }
 
 fn is_undecided((_, slot): &Placed) -> bool {
-    !slot.is_gone() && !slot.is_presumed_dead() && !slot.with(Instance::is_marked)
+    !slot.is_gone() && slot.presumption() != Some(Presumption::Restored) && !slot.with(Instance::is_marked)
 }
 
 impl Takeovers {
@@ -85,8 +85,9 @@ impl Takeovers {
     pub(super) fn tick(&mut self, registry: &Registry, now_ms: u64, mut post: impl FnMut(Command) -> bool) {
         let is_heard = |(service, slot): &Placed| registry.is_heard(service, slot);
         let (mut left, mut followed) = (MAX_COMMANDS, Vec::new());
+        let excused_ms = registry.hearing().excused_ms().max(registry.hearing().isolation.ended_ms());
         self.later.retain(|port, later| {
-            if left == 0 || now_ms < later.since_ms.max(registry.hearing().excused_ms()) + FOLLOW_MS {
+            if left == 0 || now_ms < later.since_ms.max(excused_ms) + FOLLOW_MS {
                 return true;
             }
             let earlier = at(&self.earlier, *port);
@@ -112,7 +113,11 @@ impl Takeovers {
             }
             let rest = earlier.enumerate().skip(later.done);
             for (index, placed @ (service, slot)) in rest.filter(|(_, placed)| is_undecided(placed)) {
-                let presume = Command::Presume { key: slot.key(service.key()), last_beat_ms: slot.last_beat_ms() };
+                let presume = Command::Presume {
+                    key: slot.key(service.key()),
+                    last_beat_ms: slot.last_beat_ms(),
+                    cause: Presumption::Restored,
+                };
                 if is_heard(placed) || left == 0 || !post(presume) {
                     return true;
                 }

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
+use hyper::header::USER_AGENT;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
 
@@ -62,6 +63,7 @@ const DETAILS_BYTES: usize = 256 << 10;
 /// Answers all HTTP requests to this node.
 pub struct Router {
     app: Arc<App>,
+    routes: &'static [Route],
     /// The routes for each path, one for each HTTP method. The number beside a route is its index in the table, under
     /// which its requests are counted.
     paths: HashMap<&'static str, Vec<(usize, &'static Route)>, foldhash::fast::RandomState>,
@@ -86,20 +88,31 @@ impl Router {
         let bulk = queue(BULK_WAITING, "too many members at once, try again later");
         let pages = queue(PAGES_WAITING, "too many pages at once, try again later");
         let metrics = queue(SLOW_ANSWERS_WAITING, "too many requests for metrics at once, try again later");
-        Self { app, paths, holds: Holds::of(max_connections), sources: Sources::default(), bulk, pages, metrics }
+        Self {
+            app,
+            routes,
+            paths,
+            holds: Holds::of(max_connections),
+            sources: Sources::default(),
+            bulk,
+            pages,
+            metrics,
+        }
     }
 
     /// Answers one request.
     pub async fn answer(self: Arc<Self>, request: Request<Incoming>, conn: Arc<Conn>) -> Response<Full<Bytes>> {
         let began = Instant::now();
         let ((mut head, body), ip) = (request.into_parts(), conn.peer().ip());
-        self.app.note_request(&conn);
         peer::note_certificate(&self.app, &mut head.headers, &conn);
         if let Some(host) = peer::moved_host(&self.app, &head.headers, ip) {
             Box::pin(host.look_up()).await;
         }
         let switches = self.app.switches();
         let (index, found) = self.find(&head, ip, &switches);
+        if self.shows_network(index, &head) {
+            self.app.note_request(&conn);
+        }
         let reply = match found {
             _ if conn.is_failing() => Reply::closed(ServerStatus::Starting.name(), None),
             Ok(route) => self.handle(route, (&head, began), body, &conn, &switches).await,
@@ -111,6 +124,13 @@ impl Router {
         let answered = Answered { head: &head, conn: &conn, response: &response };
         api::answered::record(&self.app, Counter::Route(index), began, answered);
         response
+    }
+
+    /// Whether a request for the route with this index comes from a client or a person. A monitor often runs on the
+    /// node's own machine, so its requests arrive even if the network is lost. A kubelet may ask for any path.
+    fn shows_network(&self, index: usize, head: &Parts) -> bool {
+        let is_kubelet = || head.headers.get(USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(b"kube-probe/"));
+        self.routes.get(index).is_some_and(|route| !route.is_for_monitors) && !is_kubelet()
     }
 
     fn is_below_v3(&self, head: &Parts) -> bool {

@@ -74,6 +74,8 @@ pub struct Route {
     pub(super) is_long_poll: bool,
     /// Whether the answers are metrics, which must not wait for other slow work.
     pub(super) is_metrics: bool,
+    /// Whether monitors send the requests, as health probes or scrapes.
+    pub(super) is_for_monitors: bool,
     /// Whether a member catches up before it admits a request, because the request is about agreed data.
     pub(super) is_agreed: bool,
     /// Says which requests of such a route are not about agreed data after all.
@@ -133,6 +135,7 @@ impl Route {
             has_source: false,
             is_long_poll: false,
             is_metrics: false,
+            is_for_monitors: false,
             is_agreed: false,
             is_ephemeral: None,
             is_always_answered: false,
@@ -208,6 +211,7 @@ pub(crate) fn table() -> Vec<Route> {
     for route in &mut routes {
         let is_below = |paths: &str| paths.split_whitespace().any(|path| is_at_or_below(&route.path, path));
         route.is_agreed |= is_below(AGREED) && !is_below(NOT_AGREED);
+        route.is_for_monitors = is_below(FOR_MONITORS);
     }
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
@@ -219,6 +223,10 @@ pub(crate) fn table() -> Vec<Route> {
     routes
 }
 
+/// The routes at and below these paths serve health probes and scrapes.
+const FOR_MONITORS: &str = "/actuator /prometheus /v1/console/health /v2/console/health /v3/console/health \
+    /v1/console/server/state /v3/admin/core/state /v3/admin/core/ops/readiness /v1/cs/health /v1/ns/health/server \
+    /v1/ns/operator/metrics /v2/ns/operator/metrics /v2/ns/ops/metrics /v3/admin/ns/ops/metrics";
 /// All routes at and below these paths are about agreed data, except for those in [`NOT_AGREED`]. Instances are missing
 /// here, because their lists and beats never wait.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \

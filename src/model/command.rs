@@ -145,7 +145,18 @@ pub enum Command {
     /// Presumes an ephemeral instance dead, so that clients don't get it. The command does nothing if a heartbeat has
     /// arrived since `last_beat_ms`.
     #[doc(hidden)]
-    Presume { key: InstanceKey, last_beat_ms: u64 },
+    Presume { key: InstanceKey, last_beat_ms: u64, cause: Presumption },
+}
+
+/// Why an instance is presumed dead.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Presumption {
+    /// It is restored and unheard after a long downtime or a takeover. Its port may belong to another process by now, so
+    /// only its client ends this.
+    Restored,
+    /// Its connection and its port have fallen silent. An open port ends this too.
+    Silence,
 }
 
 impl Command {

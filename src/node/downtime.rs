@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use crate::api::App;
 use crate::commit::date_ms;
 use crate::model::Instance;
-use crate::model::command::Command;
+use crate::model::command::{Command, Presumption};
 use crate::registry::{Service, Slot};
 
 /// The pause between two looks at the clock, and after the committer has refused a command.
@@ -50,8 +50,9 @@ async fn presume_dead(app: &App, service: &Service, slot: &Slot) -> bool {
         return false;
     }
     let was_healthy = slot.with(|known| known.healthy);
+    let presume = Command::Presume { key: slot.key(service.key()), last_beat_ms: 0, cause: Presumption::Restored };
     // This only fails while the queue is full, or the node stops.
-    while app.commit.run(Command::Presume { key: slot.key(service.key()), last_beat_ms: 0 }).await.is_err() {
+    while app.commit.run(presume.clone()).await.is_err() {
         sleep(PAUSE).await;
     }
     was_healthy && slot.is_presumed_dead()

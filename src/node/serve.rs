@@ -113,8 +113,10 @@ impl Parts {
         let reloading = tokio::spawn(erased(reload.run(requests)));
         let (close, closing) = oneshot::channel();
         let group = self.group.clone();
+        let registry = app.registry.clone();
         let leave = async move {
             let _ = closing.await;
+            registry.machines().note_stop();
             if let Some(grpc) = grpc {
                 grpc.stop().await;
             }
@@ -181,11 +183,9 @@ async fn serve_metrics(main: Server, listener: TcpListener, app: Arc<App>) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(address, "metrics are served on a separate port");
     let context = app.context.clone();
-    let counted = app.clone();
-    let collect = Arc::new(move || Ok((counted.actuator.collect)()? + &incidents::metrics::page(&counted, None)));
+    let collect = Arc::new(move || Ok((app.actuator.collect)()? + &incidents::metrics::page(&app, None)));
     let alone = Arc::new(MetricsServer { context, collect });
-    let answer = move |request, conn: Arc<Conn>| {
-        app.note_request(&conn);
+    let answer = move |request, _: Arc<Conn>| {
         let alone = alone.clone();
         async move { alone.answer(request).await }
     };

@@ -1,8 +1,35 @@
-//! Binds ports, names the host, and tells which errors of a socket are this machine's own.
+//! Binds ports, names the host and its addresses, and tells which errors of a socket are this machine's own.
 
 use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use socket2::Socket;
+
+/// The addresses of the network interfaces are read again after this time.
+const INTERFACES_AGE: Duration = Duration::from_millis(250);
+
+/// The addresses of this machine's network interfaces, for a caller that asks too often to read them each time. Binding a
+/// socket would be no test, because a machine may allow that for any address.
+#[derive(Default)]
+pub(crate) struct Interfaces(Mutex<Option<(Instant, Arc<[IpAddr]>)>>);
+
+impl Interfaces {
+    /// The list is empty if the system doesn't tell.
+    pub(crate) fn addresses(&self) -> Arc<[IpAddr]> {
+        let mut known = self.0.lock();
+        if let Some((read, addresses)) = &*known
+            && read.elapsed() < INTERFACES_AGE
+        {
+            return Arc::clone(addresses);
+        }
+        let addresses: Arc<[_]> = if_addrs::get_if_addrs().into_iter().flatten().map(|one| one.ip()).collect();
+        *known = Some((Instant::now(), Arc::clone(&addresses)));
+        addresses
+    }
+}
 
 /// Lets `socket` and its connections share their port with connections that are still closing. Windows always allows
 /// that, and with this option it would let two nodes listen on one port.

@@ -5,7 +5,7 @@
 //! | has just started, or accepted no connections | its whole timeout again |
 //! | was paused | the length of the pause on top |
 //! | is [cut off](Cut) | the wait of a lost member's client, unless it has sent heartbeats here since |
-//! | is [isolated](Isolation) | its whole timeout afterwards, once, unless its service has a living instance |
+//! | is [isolated](Isolation) | its whole timeout afterwards, unless its service has a living instance |
 //! | [could not check](Unchecked) its heartbeats | its timeout from the last of them, for at most a day |
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -1,6 +1,6 @@
 //! Remembers whether a single node is *isolated*, which means that it has lost its own network.
 //!
-//! The node is *quiet* since the latest request from another machine. When a remote instance is about to be taken from
+//! The node is *quiet* since its start, or the latest request of a client on another machine. When a remote instance is about to be taken from
 //! callers during such a quiet, it waits until `health::isolation` has found out why.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -26,12 +26,41 @@ pub(crate) enum Finding {
 #[derive(Default)]
 pub(crate) struct Isolation {
     request_ms: AtomicU64,
+    /// When a request has last ended an isolation, or 0.
+    ended_ms: AtomicU64,
+    /// All isolations together excuse at most this many ms of one silence.
+    longest_ms: AtomicU64,
     /// Whether an instance waits for a finding.
     is_asked: AtomicBool,
     finding: RwLock<Finding>,
 }
 
 impl Isolation {
+    /// Begins to look for isolations. The first quiet begins at `began_ms`.
+    pub(crate) fn begin(&self, began_ms: u64, longest_ms: u64) {
+        self.note_request(began_ms);
+        self.longest_ms.store(longest_ms, Relaxed);
+        self.set(Finding::RuledOut(0));
+    }
+
+    pub(crate) fn longest_ms(&self) -> u64 {
+        self.longest_ms.load(Relaxed)
+    }
+
+    /// Lets all timeouts begin anew, because the network is back.
+    pub(crate) fn note_end(&self, now_ms: u64) {
+        self.ended_ms.store(now_ms, Relaxed);
+    }
+
+    pub(crate) fn ended_ms(&self) -> u64 {
+        self.ended_ms.load(Relaxed)
+    }
+
+    /// Whether the node has been isolated at some time after `since_ms`.
+    pub(crate) fn was_isolated(&self, since_ms: u64) -> bool {
+        self.is_isolated() || self.ended_ms() > since_ms
+    }
+
     /// Notes a request from another machine.
     #[inline]
     pub(crate) fn note_request(&self, now_ms: u64) {

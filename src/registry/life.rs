@@ -12,7 +12,8 @@
 //! | [silent port](Case::SilentPort) of a lost member's client | the first unanswered probe | 30 s |
 //! | [rival](Case::Rival) of a connection | the last heartbeat | a second less than that of the instance |
 //!
-//! The first row that fits then decides:
+//! The end of an isolation lets each silence begin anew. But all isolations together excuse no more of one silence than
+//! `nacre.restore.max-downtime-ms`. The first row that fits then decides:
 //!
 //! | what this node knows | result |
 //! |---|---|
@@ -20,15 +21,22 @@
 //! | the silence is within the timeout | [`Life::Heard`] |
 //! | the pulse of a peer says that a connection to that peer has registered it too | [`Life::Unknown`] |
 //! | this member is cut off, and the client may be with the others | [`Life::Unknown`] |
-//! | the client is on another machine, and this node is or may be isolated | [`Life::Unknown`] |
+//! | the client is on another machine, and an isolation, which this node may be in, would excuse it | [`Life::Unknown`] |
 //! | the silence is beyond the time for a removal | [`Life::Dead`] |
 //! | anything else | [`Life::Silent`] |
 //!
-//! `hearing` and `leases` say from when on a silence counts.
+//! `hearing` and `leases` say from when on a silence counts. A port that has been open can tell more than a silence:
+//!
+//! | the port | so |
+//! |---|---|
+//! | accepts a connection, and the instance is presumed dead because of a silence | that is a sign of life ([`heals`]) |
+//! | refuses one, and no connection holds the instance | its process has ended ([`Refusal`]) |
+//! | refuses one in the node's first 10 s, without a second signal | nothing follows |
 
 use super::leases::member_of;
 use super::{Registry, Service, Slot, digest};
 use crate::model::DEFAULT_BEAT_TIMEOUT_MS;
+use crate::model::command::Presumption;
 use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
 
 /// If no other machine has sent anything for this many ms, the node may have lost its network. Most living clients send
@@ -41,6 +49,8 @@ const ASKING_MS: u64 = 1_500;
 const SILENT_PORT_MS: u64 = 30_000;
 /// A connection takes an instance back from a silent HTTP client this many ms before that client's timeout.
 const RIVAL_MARGIN_MS: u64 = 1_000;
+/// For this many ms after its start, network policies and sidecars may still reject the connections of a node.
+pub(crate) const ADMISSION_MS: u64 = 10_000;
 
 /// What a node knows about the client of one instance. All times are in ms.
 #[derive(Debug, Clone, Copy, Default)]
@@ -62,6 +72,10 @@ pub(crate) struct Signs {
     cut_since_ms: Option<u64>,
     /// For how long no other machine has sent anything, if that may be the cause of this silence.
     quiet_ms: Option<u64>,
+    /// When the latest isolation has ended, or 0.
+    isolated_until_ms: u64,
+    /// The longest part of a silence that isolations may excuse.
+    longest_excuse_ms: u64,
 }
 
 /// Why somebody asks whether a client lives. All times are in ms.
@@ -120,6 +134,16 @@ impl Signs {
 
     /// Returns the time from which the silence counts.
     pub(crate) fn silent_from_ms(&self, case: Case) -> u64 {
+        self.after_isolation_ms(case, self.isolated_until_ms)
+    }
+
+    /// Returns the time from which the silence counts if the node's last isolation ends at `end_ms`.
+    fn after_isolation_ms(&self, case: Case, end_ms: u64) -> u64 {
+        let from_ms = self.unexcused_from_ms(case);
+        end_ms.clamp(from_ms, from_ms.saturating_add(self.longest_excuse_ms))
+    }
+
+    fn unexcused_from_ms(&self, case: Case) -> u64 {
         match case {
             Case::Timer(_) | Case::Rival => self.silent_from_ms,
             Case::SilentConnection { heard_ms, reading_since_ms, .. } => {
@@ -143,7 +167,8 @@ impl Signs {
                 let usual_ms = if is_early { DEFAULT_BEAT_TIMEOUT_MS } else { MAX_SILENCE_MS };
                 let quiet_ms = QUIET_MS.min(usual_ms - rhythm.silent_ms() - ASKING_MS);
                 // A client that may have been unable to reach this node has the same time as after a restart.
-                let healthy_ms = if self.excused_ms > heard_ms { usual_ms.max(self.timeout_ms) } else { usual_ms };
+                let is_excused = self.excused_ms.max(self.isolated_until_ms) > heard_ms;
+                let healthy_ms = if is_excused { usual_ms.max(self.timeout_ms) } else { usual_ms };
                 Timeouts { quiet_ms, ..Timeouts::of_health(healthy_ms) }
             }
             Case::SilentPort { .. } => Timeouts::of_health(SILENT_PORT_MS - 1),
@@ -172,10 +197,12 @@ pub(crate) fn life(signs: &Signs, case: Case, now_ms: u64) -> Life {
     // A cut-off member asks its connected clients to move, so the end of a connection proves nothing.
     let may_be_elsewhere = |cut_ms| signs.member.is_some() || signs.heard_ms <= cut_ms;
     let is_cut_off = silence_ms <= timeouts.cut_off_ms && signs.cut_since_ms.is_some_and(may_be_elsewhere);
-    let may_be_isolated = signs.quiet_ms.is_some_and(|quiet_ms| quiet_ms >= timeouts.quiet_ms);
+    let timeout_ms = timeouts.healthy_ms.min(timeouts.listed_ms);
+    let is_excusable = now_ms.saturating_sub(signs.after_isolation_ms(case, now_ms)) <= timeout_ms;
+    let may_be_isolated = is_excusable && signs.quiet_ms.is_some_and(|quiet_ms| quiet_ms >= timeouts.quiet_ms);
     if signs.is_held && !matches!(case, Case::SilentConnection { .. }) {
         Life::Held
-    } else if silence_ms <= timeouts.healthy_ms.min(timeouts.listed_ms) {
+    } else if silence_ms <= timeout_ms {
         Life::Heard
     } else if signs.is_shared || is_cut_off || may_be_isolated {
         Life::Unknown
@@ -186,11 +213,34 @@ pub(crate) fn life(signs: &Signs, case: Case, now_ms: u64) -> Life {
     }
 }
 
+/// Whether a probe that the port of this instance has accepted is a sign of life.
+pub(crate) fn heals(slot: &Slot) -> bool {
+    slot.presumption() == Some(Presumption::Silence)
+}
+
+/// What a node knows when the port of an instance that no connection holds refuses a probe.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Refusal {
+    /// For how many ms the node has run.
+    pub(crate) run_ms: u64,
+    pub(crate) is_loopback: bool,
+    /// Whether the port has accepted a probe in this run, or the client has ended a connection in it.
+    pub(crate) has_second_signal: bool,
+}
+
+impl Refusal {
+    /// Whether it proves that the process has ended.
+    pub(crate) fn counts(self) -> bool {
+        self.run_ms >= ADMISSION_MS || self.is_loopback || self.has_second_signal
+    }
+}
+
 impl Registry {
     /// Collects what this node knows about the client of a listed instance.
     pub(crate) fn signs(&self, service: &Service, slot: &Slot, now_ms: u64) -> Signs {
         let (member, timeout_ms) = slot.with(|known| (member_of(known), known.beat_timeout_ms()));
         let hash = || digest::of_pair(service.number(), slot.address());
+        let isolation = &self.hearing.isolation;
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
@@ -200,7 +250,9 @@ impl Registry {
             silent_from_ms: self.hearing.unchecked.paused_until_ms(hash, self.silent_from_ms(service, slot)),
             excused_ms: self.hearing.excused_ms().max(self.hearing.cut_until_ms()),
             cut_since_ms: self.hearing.cut_since_ms(now_ms),
-            quiet_ms: slot.is_remote().then(|| self.hearing.isolation.quiet_ms(service, now_ms)).flatten(),
+            quiet_ms: if slot.is_remote() && !slot.is_spared() { isolation.quiet_ms(service, now_ms) } else { None },
+            isolated_until_ms: isolation.ended_ms(),
+            longest_excuse_ms: isolation.longest_ms(),
         }
     }
 

@@ -18,6 +18,7 @@ use parking_lot::RwLock;
 
 use super::digest;
 use crate::model::address::is_same;
+use crate::model::command::Presumption;
 use crate::model::fact::SAME_BEAT_MS;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 
@@ -34,7 +35,7 @@ pub struct Slot {
     /// and has passed no health check.
     usable_s: AtomicU32,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`] and [`REMOTE`].
+    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`] and [`SPARED`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -60,10 +61,14 @@ const REMOVING: u64 = 1 << 63;
 const LATE: u64 = 1 << 61;
 /// Bit in `last_beat`, see [`Slot::is_presumed_dead`].
 const PRESUMED_DEAD: u64 = 1 << 60;
+/// Bit in `last_beat`: the cause of [`PRESUMED_DEAD`] is [`Presumption::Silence`].
+const BY_SILENCE: u64 = 1 << 59;
 /// Bit in `last_beat`, see [`Slot::is_remote`].
-const REMOTE: u64 = 1 << 59;
+const REMOTE: u64 = 1 << 58;
+/// Bit in `last_beat`, see [`Slot::is_spared`].
+const SPARED: u64 = 1 << 57;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = REMOTE - 1;
+const TIME: u64 = SPARED - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,8 +91,10 @@ fn lateness_ms(instance: &Instance) -> u32 {
 impl Slot {
     pub(super) fn new(cluster: Arc<str>, key: &InstanceKey, instance: Arc<Instance>, now_ms: u64, born: u64) -> Self {
         let address = digest::of_address(&cluster, &key.ip, key.port, key.ephemeral);
-        // A peer only has an unhealthy instance without any sign of life if it has restored it.
-        let is_dead = now_ms == 0 && key.ephemeral && !instance.healthy && !instance.is_marked();
+        // A peer only has an unhealthy instance without any sign of life if it has restored it. That says nothing if the
+        // client or an operator has declared it unhealthy.
+        let is_dead =
+            now_ms == 0 && key.ephemeral && !instance.healthy && instance.may_be_healthy() && !instance.is_marked();
         Self {
             digest: AtomicU64::new(digest::of_instance(address, key.ephemeral, &instance)),
             lateness_ms: AtomicU32::new(lateness_ms(&instance)),
@@ -209,8 +216,8 @@ impl Slot {
     /// Notes a heartbeat that the client sent at `now_ms`. This takes no lock.
     #[must_use = "a beat that comes too late must not be acknowledged"]
     pub fn beat(&self, now_ms: u64) -> Arrival {
-        let noted =
-            self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & (PRESUMED_DEAD | REMOTE)));
+        let kept = PRESUMED_DEAD | BY_SILENCE | REMOTE | SPARED;
+        let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & kept));
         match noted {
             Ok(before) if before & (FADING | PRESUMED_DEAD) == 0 => Arrival::InTime,
             Ok(_) => Arrival::Late,
@@ -260,32 +267,61 @@ impl Slot {
         self.decide(last_beat_ms, REMOVING)
     }
 
-    /// Whether clients don't get this instance, because its client is probably dead: its connection is silent, or it is
-    /// restored and unheard after a long downtime or a takeover. The committer ends this when the client is back,
-    /// because the lists change.
+    /// Whether clients don't get this instance, because its client is probably dead. The committer ends this when the
+    /// client is back, because the lists change.
     pub(crate) fn is_presumed_dead(&self) -> bool {
-        self.last_beat.load(Ordering::Relaxed) & PRESUMED_DEAD != 0
+        self.has(PRESUMED_DEAD)
+    }
+
+    /// Returns why the instance is presumed dead, if it is.
+    pub(crate) fn presumption(&self) -> Option<Presumption> {
+        match self.last_beat.load(Ordering::Relaxed) & (PRESUMED_DEAD | BY_SILENCE) {
+            0 => None,
+            PRESUMED_DEAD => Some(Presumption::Restored),
+            _ => Some(Presumption::Silence),
+        }
     }
 
     /// Presumes the instance dead. Returns `false` and notes nothing if a heartbeat has come since `last_beat_ms`. Only
     /// the committer calls this, and everybody else sends it a command.
-    pub(crate) fn presume_dead(&self, last_beat_ms: u64) -> bool {
-        self.decide(last_beat_ms, PRESUMED_DEAD)
+    pub(crate) fn presume_dead(&self, last_beat_ms: u64, cause: Presumption) -> bool {
+        let flags = if cause == Presumption::Silence { PRESUMED_DEAD | BY_SILENCE } else { PRESUMED_DEAD };
+        self.update(|before| (before & TIME == last_beat_ms).then_some(before & !BY_SILENCE | flags)).is_ok()
     }
 
     pub(crate) fn end_presumption(&self) {
-        self.last_beat.fetch_and(!PRESUMED_DEAD, Ordering::Relaxed);
+        self.last_beat.fetch_and(!(PRESUMED_DEAD | BY_SILENCE), Ordering::Relaxed);
     }
 
     /// Whether the client is on another machine, has been heard more than once, and has not ended its connection. The
     /// loss of this node's network would explain its silence then.
     pub(crate) fn is_remote(&self) -> bool {
-        self.last_beat.load(Ordering::Relaxed) & REMOTE != 0
+        self.has(REMOTE)
+    }
+
+    /// Returns whether this is a change.
+    pub(super) fn set_remote(&self, is_remote: bool) -> bool {
+        self.set_flag(REMOTE, is_remote)
+    }
+
+    /// Whether an isolation has spared this instance, and nothing has shown since that the network was to blame. It
+    /// doesn't count for another isolation then.
+    pub(crate) fn is_spared(&self) -> bool {
+        self.has(SPARED)
     }
 
     #[inline]
-    pub(crate) fn set_remote(&self, is_remote: bool) {
-        let _ = self.update(|before| ((before & REMOTE != 0) != is_remote).then_some(before ^ REMOTE));
+    pub(crate) fn set_spared(&self, is_spared: bool) {
+        self.set_flag(SPARED, is_spared);
+    }
+
+    fn has(&self, flag: u64) -> bool {
+        self.last_beat.load(Ordering::Relaxed) & flag != 0
+    }
+
+    /// Returns whether this is a change. Otherwise it only reads, so that the cores can share the value.
+    fn set_flag(&self, flag: u64, is_set: bool) -> bool {
+        self.update(|before| ((before & flag != 0) != is_set).then_some(before ^ flag)).is_ok()
     }
 
     fn decide(&self, last_beat_ms: u64, decision: u64) -> bool {

@@ -85,8 +85,8 @@ pub fn record_beat(slot: &Slot, now_ms: u64) -> Option<bool> {
 
 /// Notes from where a client has sent a further sign of life.
 #[inline]
-pub(super) fn note_origin(slot: &Slot, admitted: &Admitted) {
-    slot.set_remote(admitted.is_remote() && slot.is_ephemeral());
+pub(super) fn note_origin(registry: &Registry, slot: &Slot, admitted: &Admitted) {
+    registry.note_origin(slot, admitted.is_remote() && slot.is_ephemeral());
 }
 
 /// Finds the instance of a heartbeat. Outside of the named cluster, persistent instances and those of gRPC clients don't
@@ -114,7 +114,7 @@ pub(crate) fn beat(
     let slot = target(&app.registry, &service, place, search)?;
     let to_store = values.and_then(|values| values.of(&app.registry, &service, &slot));
     let heals = record_beat(&slot, app.clock.now_ms())?;
-    note_origin(&slot, admitted);
+    note_origin(&app.registry, &slot, admitted);
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }

@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use super::keeper::{self, Contacts, Intent, Keeper, Port, Probe, Task};
+use super::keeper::{self, Contacts, Intent, Keeper, Origin, Port, Probe, Task};
 use super::meant::{Choice, Search, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
@@ -32,6 +32,7 @@ use crate::model::lifetime::{ConnectedClient, Lifetime};
 use crate::model::return_time::Rhythm;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::net::budget::Charge;
+use crate::os::network::Interfaces;
 use crate::registry::check_cluster_name;
 
 /// A registration waits at most this long for the ports of all its new instances together.
@@ -82,6 +83,7 @@ pub(crate) struct Connected {
     waits: Waits,
     /// The permits to try the port of an orphan, and those for a held instance.
     attempts: (Semaphore, Semaphore),
+    interfaces: Interfaces,
 }
 
 impl Connected {
@@ -90,7 +92,14 @@ impl Connected {
         let mut keeper = Keeper::new(Arc::clone(&app.registry), waits.override_ms, app.clock.now_ms());
         keeper.silences.is_patient = waits.return_ms.is_some();
         let attempts = (Semaphore::new(MAX_ATTEMPTS), Semaphore::new(MAX_ATTEMPTS));
-        Arc::new(Self { app, keeper: Mutex::new(keeper), held: Mutex::default(), waits, attempts })
+        Arc::new(Self {
+            app,
+            keeper: Mutex::new(keeper),
+            held: Mutex::default(),
+            waits,
+            attempts,
+            interfaces: Interfaces::default(),
+        })
     }
 
     /// Begins to learn of deregistrations through other members.
@@ -152,11 +161,12 @@ impl Connected {
         }
         let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);
         let (node, return_ms) = (self.app.commit.time().node(), self.waits.return_ms.unwrap_or(link.return_ms));
+        let origin = Origin::new(link.ip, link.is_remote).with_interfaces(|| self.interfaces.addresses());
         for request in requests {
             check_cluster_name(&request.key.cluster)?;
             let mut instance = request.described()?;
             let key = meant(&self.app.registry, request.key, Choice::Own);
-            let is_reachable = self.is_reachable(link.ip, &key, deadline).await;
+            let is_reachable = self.is_reachable(&origin, &key, deadline).await;
             let client = ConnectedClient { node, return_ms, is_reachable, registered: None };
             instance.lifetime = Lifetime::Connection(Box::new(client));
             instances.push((key, instance));
@@ -164,12 +174,8 @@ impl Connected {
         let instances = keeper::by_address(instances)?;
         age::check(&self.app, admitted).await?;
         let enqueue = |command| api::enqueue(&self.app, admitted, command, self.app.commit.time().stamp());
-        let Some((pending, outcome)) = self.keeper.lock().locate(link.number, link.ip, link.is_remote).register(
-            link.number,
-            service,
-            instances,
-            enqueue,
-        )?
+        let Some((pending, outcome)) =
+            self.keeper.lock().locate(link.number, origin).register(link.number, service, instances, enqueue)?
         else {
             return Ok(Done::TooLate);
         };
@@ -252,14 +258,11 @@ impl Connected {
     /// Finds out whether an instance accepts connections. If it does now and refuses them later, its process has ended.
     /// This is only checked when the instance is new. Without an answer before the `deadline`, the keeper goes on
     /// trying.
-    ///
-    /// This node only connects to `own_ip`, the address of the client. Otherwise anybody could use this node to find open
-    /// ports on other machines.
-    async fn is_reachable(&self, own_ip: IpAddr, key: &InstanceKey, deadline: Instant) -> bool {
+    async fn is_reachable(&self, origin: &Origin, key: &InstanceKey, deadline: Instant) -> bool {
         if let Some(known) = keeper::is_known_reachable(&self.app.registry, key) {
             return known;
         }
-        let Some(address) = keeper::address(key).filter(|address| address.ip() == own_ip.to_canonical()) else {
+        let Some(address) = keeper::address(key).filter(|address| origin.may_probe(address.ip())) else {
             return false;
         };
         Instant::now() < deadline && Box::pin(self.try_port(address, deadline)).await == Port::Open

@@ -5,6 +5,7 @@
 //! then counts, and the instance stays as long as any of them holds it.
 //!
 //! - This file records what each connection has registered.
+//! - `origin` says where the client of a connection is, and which ports the node may try for it.
 //! - `standing` puts back what is missing, and finds out whether the ports of new instances accept connections.
 //! - `silence` takes instances from callers while their connections are silent.
 //! - `orphans` watches the instances that no connection holds, until their clients return or are gone for good.
@@ -13,6 +14,7 @@
 //! caller reports their results. The caller must queue a command before it calls the next method, so that commands
 //! take effect in the order of the decisions.
 
+mod origin;
 mod orphans;
 mod silence;
 mod standing;
@@ -33,8 +35,9 @@ use crate::model::parts::{Parts, State};
 use crate::model::return_time::Rhythm;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::{Registry, fitting_capacity};
-use orphans::Orphan;
+pub(crate) use origin::Origin;
 pub use orphans::search;
+use orphans::{Admission, Orphan};
 use silence::Silences;
 use standing::Doubt;
 
@@ -132,10 +135,7 @@ pub struct Pending {
 }
 
 struct Connection {
-    /// The only IP address at which the node may try the ports of this client.
-    ip: IpAddr,
-    /// Whether the client is on another machine.
-    is_remote: bool,
+    origin: Origin,
     rhythm: Rhythm,
     /// The held instances of each service, each with the number of its registration.
     services: BTreeMap<ServiceKey, Vec<(u64, InstanceKey)>>,
@@ -187,6 +187,7 @@ pub struct Keeper {
     /// Held instances whose ports have not accepted a connection yet.
     unopened: BTreeMap<InstanceKey, Retry>,
     orphans: HashMap<InstanceKey, Orphan>,
+    admission: Admission,
     pub(super) silences: Silences,
     contacts: Contacts,
     /// When a member was last out of reach, in ms.
@@ -211,6 +212,7 @@ impl Keeper {
             doubts,
             unopened,
             orphans,
+            admission: Admission::new(now_ms),
             silences: Silences::default(),
             contacts,
             apart_ms,
@@ -222,15 +224,14 @@ impl Keeper {
     /// Adds a connection that comes from `ip`.
     pub fn open(&mut self, connection: u64, ip: IpAddr) {
         let (rhythm, services, unremoved) = Default::default();
-        let opened = Connection { ip: ip.to_canonical(), is_remote: false, rhythm, services, unremoved };
+        let opened = Connection { origin: Origin::new(ip, false), rhythm, services, unremoved };
         self.connections.insert(connection, opened);
     }
 
     /// Records the address of the client of a connection, which a proxy may name after the connection has opened.
-    pub(crate) fn locate(&mut self, connection: u64, ip: IpAddr, is_remote: bool) -> &mut Self {
+    pub(crate) fn locate(&mut self, connection: u64, origin: Origin) -> &mut Self {
         if let Some(open) = self.connections.get_mut(&connection) {
-            open.ip = ip.to_canonical();
-            open.is_remote = is_remote;
+            open.origin = origin;
         }
         self
     }
@@ -376,6 +377,7 @@ impl Keeper {
             self.round_ms = now_ms + ROUND_MS;
             self.beat(now_ms, heard_ms);
             self.forget_old(now_ms);
+            self.admission.tidy(now_ms);
             self.holds.shrink_to(fitting_capacity(self.holds.len(), self.holds.capacity()));
             self.orphans.shrink_to(fitting_capacity(self.orphans.len(), self.orphans.capacity()));
         }
@@ -389,7 +391,10 @@ impl Keeper {
     /// Records the result of a [`Task::Probe`].
     pub fn probed(&mut self, probe: Probe, port: Port, now_ms: u64) {
         match probe.orphan {
-            Some(seen) => self.orphan_probed(probe.key, seen, port, now_ms),
+            Some(seen) => {
+                let port = self.admission.weigh(probe.address, port, now_ms);
+                self.orphan_probed(probe.key, seen, port, now_ms);
+            }
             None => {
                 self.silences.probed(probe.address, port);
                 self.unopened_probed(probe.key, port, now_ms);
@@ -440,9 +445,8 @@ impl Keeper {
         }
         self.holds.remove(key);
         self.unopened.remove(key);
-        if !self.silences.note_release(key, now_ms) {
-            self.registry.find(key).inspect(|slot| slot.set_remote(false));
-        }
+        self.end_silence(key, now_ms);
+        address(key).into_iter().for_each(|address| self.admission.note_signal(address, now_ms));
         // The wait for the client begins now, and not with the last heartbeat. That looks like a sign of life, so
         // it is left out if the peers have given the instance up, and the client has not objected.
         if let Some(slot) = self.registry.find(key).filter(|_| self.registry.is_connected(key))

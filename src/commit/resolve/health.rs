@@ -4,7 +4,7 @@
 use super::instance::at_address;
 use super::{Resolved, Source, Step, Visible, connected};
 use crate::error::{Error, Result};
-use crate::model::command::{Address, Patch};
+use crate::model::command::{Address, Patch, Presumption};
 use crate::model::fact::Stamp;
 use crate::model::{HealthChecker, Instance, InstanceKey, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Slot};
@@ -66,8 +66,8 @@ pub(super) fn turn_unhealthy(registry: &Registry, key: &InstanceKey, last_beat_m
 }
 
 /// Presumes an instance dead. Does nothing if a heartbeat has arrived after `last_beat_ms`.
-pub(super) fn presume(registry: &Registry, key: &InstanceKey, last_beat_ms: u64) -> Resolved {
-    let steps = Step::presume(registry.look_up(key));
+pub(super) fn presume(registry: &Registry, key: &InstanceKey, last_beat_ms: u64, cause: Presumption) -> Resolved {
+    let steps = Step::presume(registry.look_up(key), cause);
     // The steps have read the time of the last heartbeat too, so this check has to follow them.
     if silent(registry, key, last_beat_ms).is_some() { Resolved::unchecked(steps) } else { Resolved::nothing() }
 }

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use super::{Resolved, Source, Step, connected};
 use crate::commit::stamp::known;
 use crate::model::clock::LATEST_US;
-use crate::model::command::{Facts, Outcome};
+use crate::model::command::{Facts, Outcome, Presumption};
 use crate::model::fact::{Age, Fact, SAME_BEAT_MS, Version};
 use crate::model::parts::State;
 use crate::model::{DEFAULT_BEAT_TIMEOUT_MS, Instance, InstanceKey, Row, ServiceKey};
@@ -156,7 +156,7 @@ impl Merger<'_> {
         }
         let offered = found.slot.as_ref().and_then(|slot| slot.for_clients());
         if offered.is_some_and(|mine| mine.version <= fact.instance.version) {
-            self.steps.extend(Step::presume(found));
+            self.steps.extend(Step::presume(found, Presumption::Silence));
         }
     }
 

@@ -1,15 +1,17 @@
 //! Decides the health of restored ephemeral instances, which holds until their clients are heard.
 //!
 //! That health changes too often to be logged, so the flags in stored rows are stale. After a long downtime, every
-//! instance is presumed dead. Otherwise it is healthy, unless one of the two files of [`HealthNotes`] names it:
+//! instance is presumed dead. Otherwise it is healthy, unless one of the first two files of [`HealthNotes`] names it:
 //!
 //! | file | names the instances that | is written | outlasts |
 //! |---|---|---|---|
 //! | [`presumed-dead`](presumptions) | are presumed dead | while the node runs | a kill |
 //! | [`unhealthy.json`](unhealthy) | are unhealthy | at an orderly stop | only that stop |
+//! | [`machines.json`](machines) | are on other machines | while the node runs | a kill |
 //!
-//! A member has neither file, because its peers may hear the clients while it is down.
+//! A member has none of these files, because its peers may hear the clients while it is down.
 
+mod machines;
 mod presumptions;
 mod unhealthy;
 
@@ -19,6 +21,7 @@ use std::time::Instant;
 use foldhash::HashMap;
 
 use super::Start;
+use crate::model::command::Presumption;
 use crate::model::{Instance, Row};
 use crate::registry::{Registry, Service, Slot};
 use crate::store::Durability;
@@ -29,15 +32,16 @@ use crate::store::datadir::DataDir;
 pub(in crate::commit) enum Assumed {
     Healthy,
     Unhealthy,
-    Dead,
+    Dead(Presumption),
 }
 
 /// What a node remembers about health for its next start. The committer keeps it up to date.
 #[derive(Default)]
 pub(in crate::commit) struct HealthNotes {
-    /// The folder of both files. It is `None` on a member, and without a store.
+    /// The folder of the files. It is `None` on a member, and without a store.
     dir: Option<DataDir>,
-    /// The instances in `presumed-dead`, by their hashes. All fields below describe that file too.
+    machines: machines::Note,
+    /// The instances in `presumed-dead`, by the values of their cells. All fields below describe that file too.
     cells: HashMap<u64, presumptions::Cell>,
     /// The number of cells that the file had when it was last saved.
     capacity: usize,
@@ -55,12 +59,17 @@ impl Start<'_> {
         let at_stop = notes.take_unhealthy(self.report.last_alive_ms);
         notes.read_presumptions(&mut self.store);
         let was_long = self.report.downtime_ms.is_some_and(|ms| ms > self.options.max_downtime_ms);
+        let machines = notes.read_machines();
         let dead = assume_health(self.registry, self.now_ms, |service, slot| {
-            let is_dead = was_long || notes.presumes_dead(service, slot);
-            let assumed = if is_dead { Assumed::Dead } else { at_stop.of(service, slot) };
-            notes.is_behind |= assumed == Assumed::Dead;
+            if machines.contains(slot.ip()) {
+                self.registry.note_origin(slot, true);
+            }
+            let cause = if was_long { Some(Presumption::Restored) } else { notes.presumption(service, slot) };
+            let assumed = cause.map_or_else(|| at_stop.of(service, slot), Assumed::Dead);
+            notes.is_behind |= matches!(assumed, Assumed::Dead(_));
             assumed
         });
+        notes.note_restored_machines(self.registry, machines.len());
         self.report.unhealthy_until_beat = if was_long { dead } else { 0 };
         // Save before the store records that the node is alive. After that, a further start would see a short downtime.
         notes.save_presumptions(self.registry, &mut self.store);
@@ -87,13 +96,13 @@ pub(in crate::commit) fn assume_health(
             }
             let assumed = assume(&service, &slot);
             let is_unhealthy = assumed != Assumed::Healthy;
-            unhealthy += u64::from(assumed == Assumed::Dead && before.may_be_healthy());
+            unhealthy += u64::from(matches!(assumed, Assumed::Dead(_)) && before.may_be_healthy());
             if before.healthy == is_unhealthy && before.may_be_healthy() {
                 let instance = Arc::new(Instance { healthy: !is_unhealthy, ..(*before).clone() });
                 registry.apply(Row::Instance(slot.key(service.key()), Some(instance)), 0, false);
             }
-            if assumed == Assumed::Dead {
-                slot.presume_dead(slot.last_beat_ms());
+            if let Assumed::Dead(cause) = assumed {
+                slot.presume_dead(slot.last_beat_ms(), cause);
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::key_at;
 use crate::commit::direct::carry_out;
 use crate::model::clock::Now;
-use crate::model::command::{Command, Facts, Patch};
+use crate::model::command::{Command, Facts, Patch, Presumption};
 use crate::model::fact::{Fact, Stamp};
 use crate::model::fixtures::connected_to;
 use crate::model::{Instance, Metadata};
@@ -191,7 +191,7 @@ fn the_last_pulse_of_a_silent_member_outweighs_the_bad_health_on_a_third_one() {
 fn an_unhealthy_registration_through_a_peer_ends_a_presumption() {
     let mut members = Members::new();
     let slot = members.0[1].find(&key_at("a")).unwrap();
-    assert!(slot.presume_dead(0));
+    assert!(slot.presume_dead(0, Presumption::Restored));
     for (age_ms, is_presumed_dead) in [(None, true), (Some(0), false)] {
         members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy: false, ..connected_to(HOLDER as u32) }));
         let copy = Fact { key: key_at("a"), instance: members.0[HOLDER].fact(&key_at("a")).unwrap(), age_ms };
@@ -208,7 +208,10 @@ fn members_presume_dead_what_the_holder_does_until_a_later_sign_of_life() {
         members.report(HOLDER, 1);
         members.report(HOLDER, 2);
         let slot = members.0[HOLDER].find(&key_at("a")).unwrap();
-        members.run(HOLDER, Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
+        members.run(
+            HOLDER,
+            Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms(), cause: Presumption::Silence },
+        );
         assert_eq!(members.report(HOLDER, 1), [false, false, true]);
         for (from, to) in [(2, HOLDER), (2, 1), (1, 2)] {
             assert_eq!(members.report(from, to), [false, false, true], "from {from} to {to}");
@@ -227,7 +230,10 @@ fn a_late_presumption_counts_unless_a_sign_of_life_has_overtaken_it() {
     for is_overtaken in [false, true] {
         let mut members = Members::new();
         let slot = members.0[HOLDER].find(&key_at("a")).unwrap();
-        members.run(HOLDER, Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms() });
+        members.run(
+            HOLDER,
+            Command::Presume { key: key_at("a"), last_beat_ms: slot.last_beat_ms(), cause: Presumption::Silence },
+        );
         let sent_ms = members.1;
         let now = Now { awake_ms: sent_ms, cluster_us: 0, wall_ms: 0 };
         let mut late = members.0[HOLDER].known(&key_at("a"), now).unwrap();
@@ -241,4 +247,13 @@ fn a_late_presumption_counts_unless_a_sign_of_life_has_overtaken_it() {
         members.run(1, Command::Merge(Facts { services: Vec::new(), instances: vec![late] }));
         assert_eq!(members.0[1].find(&key_at("a")).unwrap().for_clients().is_some(), is_overtaken);
     }
+}
+
+#[test]
+fn an_unhealthy_registration_is_not_presumed_dead_for_being_unheard() {
+    let mut members = Members::new();
+    members.run(HOLDER, Command::Register(key_at("a"), Instance { healthy: false, ..connected_to(HOLDER as u32) }));
+    members.0[1] = Registry::of_member();
+    members.send(HOLDER, 1);
+    assert!(members.0[1].find(&key_at("a")).unwrap().for_clients().is_some());
 }

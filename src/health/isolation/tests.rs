@@ -37,7 +37,7 @@ impl Node {
         self.registry.apply(instance_row(key.clone(), Instance::default()), heard_ms, true);
         let found = self.registry.look_up(key);
         let slot = found.slot.unwrap();
-        slot.set_remote(is_remote);
+        self.registry.note_origin(&slot, is_remote);
         self.expiry.watch(&self.registry, found.service.unwrap(), slot, START_MS);
     }
 
@@ -51,6 +51,17 @@ impl Node {
         for command in self.expiry.tick(&self.registry, self.now_ms, true, &|_| true).commands {
             direct::carry_out(&self.registry, command, Stamp::default(), self.now_ms).outcome.unwrap();
         }
+    }
+
+    /// Lets a heartbeat of a remote instance through at this second.
+    fn hears(&mut self, key: &InstanceKey, second: u64) {
+        while self.now_ms < START_MS + second * 1_000 {
+            self.tick();
+        }
+        let slot = self.registry.find(key).unwrap();
+        self.registry.hearing().isolation.note_request(self.now_ms);
+        slot.touch(self.now_ms);
+        self.registry.note_origin(&slot, true);
     }
 
     /// Returns the second in which an instance is no longer healthy. Another machine sends a request in each of `requests`.
@@ -76,6 +87,35 @@ fn an_isolation_keeps_instances_until_a_request_or_its_limit() {
 fn a_monitor_keeps_no_dead_instance() {
     assert_eq!(Node::with(3).loses(&remote(0), &[20, 35, 50, 65, 80]), 20 + 16);
     assert_eq!(Node::with(3).loses(&remote(0), &[5, 10, 15, 20]), 16);
+}
+
+#[test]
+fn one_heartbeat_after_an_isolation_lets_all_instances_count_for_the_next_one() {
+    let mut node = Node::with(3);
+    node.hears(&remote(1), 30);
+    assert_eq!(node.loses(&remote(0), &[80]), 80 + 16);
+
+    let mut node = Node::with(3);
+    node.hears(&remote(1), 30);
+    node.hears(&remote(1), 55);
+    assert_eq!(node.loses(&remote(0), &[75, 95]), 75 + 16, "nobody is heard after the third isolation");
+}
+
+#[test]
+fn a_link_that_fails_again_and_again_keeps_no_dead_instance() {
+    let mut node = Node::with(3);
+    [25, 50, 75, 100, 112].into_iter().for_each(|second| node.hears(&remote(1), second));
+    assert_eq!(node.loses(&remote(0), &[]), 100 + 16);
+}
+
+#[test]
+fn a_node_that_has_heard_nobody_since_its_start_can_be_isolated() {
+    let mut node = Node::with(0);
+    node.registry = Registry::default();
+    node.registry.begin(START_MS);
+    node.watch = Watch { answers: |_| false, ..Watch::new(&node.registry, Reach::default(), 100_000) };
+    (0..3).for_each(|number| node.add(&remote(number), true, 0));
+    assert_eq!(node.loses(&remote(0), &[60]), 60 + 16);
 }
 
 #[test]

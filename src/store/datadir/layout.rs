@@ -80,6 +80,7 @@ table! {
     LAST_MEMBERS        = "members.last",           "node::address_server",       true,     false, Other;
     PRESUMED_DEAD       = "presumed-dead",          "commit::restore",            false,    false, Other;
     UNHEALTHY           = "unhealthy.json",         "commit::restore",            false,    false, Other;
+    MACHINES            = "machines.json",          "commit::restore",            false,    false, Other;
     HISTORY_AGES        = "history.ages",           "api::configurations::prune", true,     false, Other;
     MIGRATED            = "migrated.json",          "cli::migrate",               true,     false, Other;
     BACKUP_SERIES       = "backup-series",          "backup",                     false,    false, Other;

@@ -83,19 +83,21 @@ async fn stand_still(cluster: &Cluster, language: &str) {
     tokio::join!(watch(0), watch(1), watch(2), end);
 }
 
-/// Lets a client fall silent whose port has been open. All members must follow it, and no threshold may offer it.
-async fn lose_the_port(cluster: &Cluster) {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap();
+/// Lets a client fall silent whose port has been open. All members must follow it, and no threshold may offer it. Either
+/// its next message or its port brings it back.
+async fn lose_the_port(cluster: &Cluster, name: &str, does_port_return: bool) {
+    let address = ("127.0.0.1", crate::server::free_port());
+    let port = TcpListener::bind(address).unwrap();
     let mut client = Client::connect_as(cluster.port(0), "Nacos-Python-Client:v3.2.0").await;
     client.answers = false;
     let began = Instant::now();
-    client.register_with("vanished", json!({"ip": "127.0.0.1", "port": port.local_addr().unwrap().port()})).await;
+    client.register_with(name, json!({"ip": address.0, "port": address.1})).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
     drop(port);
     let wait_for = async |count: usize| {
         for server in &cluster.trio.servers {
-            while server.fetch("/v1/ns/instance/list?serviceName=G@@vanished").hosts().len() != count {
-                assert!(began.elapsed() < Duration::from_secs(24), "not all members list {count}");
+            while server.fetch(&format!("/v1/ns/instance/list?serviceName=G@@{name}")).hosts().len() != count {
+                assert!(began.elapsed() < Duration::from_secs(24), "not all members list {count} of {name}");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -103,7 +105,10 @@ async fn lose_the_port(cluster: &Cluster) {
     wait_for(1).await;
     wait_for(0).await;
     assert!(began.elapsed() > Duration::from_millis(14_900), "it was lost after {:?}", began.elapsed());
-    client.succeed("HealthCheckRequest", json!({})).await;
+    let _port = does_port_return.then(|| TcpListener::bind(address).unwrap());
+    if !does_port_return {
+        client.succeed("HealthCheckRequest", json!({})).await;
+    }
     wait_for(1).await;
 }
 
@@ -115,7 +120,8 @@ async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
         outlast_a_second_client(&cluster, 0, "same-member"),
         outlast_a_second_client(&cluster, 1, "other-member"),
         fall_silent(&cluster),
-        lose_the_port(&cluster),
+        lose_the_port(&cluster, "answers-again", false),
+        lose_the_port(&cluster, "opens-again", true),
         stand_still(&cluster, "Python"),
         stand_still(&cluster, "Java"),
     );

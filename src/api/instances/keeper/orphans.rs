@@ -3,19 +3,24 @@
 //! Most clients return within seconds, and then nothing changes. Otherwise the module `health` lets the instance
 //! expire. This file ends an orphan for good, together with its override, in two cases:
 //!
-//! - Its port, which has accepted a connection before, refuses one. That proves the end of its process.
+//! - Its port, which has accepted a connection before, refuses one. That proves the end of its process, unless the node
+//!   has just started ([`Refusal`]).
 //! - It has been expired for the configured time. Only time in touch with all members counts, because the client may be
 //!   connected to a member that is out of reach.
 //!
 //! The member that had the connection does this. While it is out of reach, all others do. They also show the
 //! instance as unhealthy if that port stays silent, because its machine has probably died with the member.
 
+use std::net::SocketAddr;
+
+use foldhash::HashSet;
+
 use super::{Contacts, Intent, Keeper, Port, Probe, Retry, Task, address};
 use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::parts::State;
 use crate::model::{Instance, InstanceKey};
-use crate::registry::life::{Case, Life, life};
+use crate::registry::life::{ADMISSION_MS, Case, Life, Refusal, life};
 use crate::registry::{Lookup, Registry};
 
 /// The longest pause between two looks at an orphan, in ms.
@@ -24,6 +29,45 @@ const LONGEST_PAUSE_MS: u64 = 800;
 const REUNION_MS: u64 = 15_000;
 /// A node that runs alone deletes up to this many old records at a time.
 const MAX_FORGOTTEN: usize = 65_536;
+
+/// The first seconds of a run, in which a refusal may come from a network that doesn't admit the node yet.
+pub(super) struct Admission {
+    began_ms: u64,
+    /// The ports for which a refusal has a second signal.
+    signalled: HashSet<SocketAddr>,
+}
+
+impl Admission {
+    pub(super) fn new(now_ms: u64) -> Self {
+        Self { began_ms: now_ms, signalled: HashSet::default() }
+    }
+
+    /// Notes that a port has accepted a probe, or that the client of an instance there has ended its connection.
+    pub(super) fn note_signal(&mut self, address: SocketAddr, now_ms: u64) {
+        if now_ms < self.began_ms + ADMISSION_MS {
+            self.signalled.insert(address);
+        }
+    }
+
+    /// Returns what the probe of an orphan's port has proved.
+    pub(super) fn weigh(&mut self, address: SocketAddr, port: Port, now_ms: u64) -> Port {
+        if port == Port::Open {
+            self.note_signal(address, now_ms);
+        }
+        let refusal = Refusal {
+            run_ms: now_ms.saturating_sub(self.began_ms),
+            is_loopback: address.ip().is_loopback(),
+            has_second_signal: self.signalled.contains(&address),
+        };
+        if port == Port::Refused && !refusal.counts() { Port::Unknown } else { port }
+    }
+
+    pub(super) fn tidy(&mut self, now_ms: u64) {
+        if now_ms >= self.began_ms + ADMISSION_MS {
+            self.signalled = HashSet::default();
+        }
+    }
+}
 
 /// An instance that waits for its client.
 pub(super) struct Orphan {
@@ -144,6 +188,9 @@ impl Keeper {
     }
 
     pub(super) fn orphan_probed(&mut self, key: InstanceKey, seen: Stamp, port: Port, now_ms: u64) {
+        if port == Port::Open && self.orphans.contains_key(&key) {
+            self.note_open_orphan(&key, now_ms);
+        }
         let Some(orphan) = self.orphans.get_mut(&key) else { return };
         // Only a listed instance of this node's own client is urgent.
         let node = self.registry.fact(&key).and_then(|known| Some(known.connected_client()?.node));
@@ -173,6 +220,7 @@ mod tests {
 
     use super::*;
     use crate::commit::direct;
+    use crate::model::fixtures::{instance_row, key};
     use crate::model::lifetime::{ConnectedClient, Lifetime};
     use crate::model::{Row, ServiceKey};
     use crate::registry::Cut;
@@ -200,6 +248,40 @@ mod tests {
             !registry.fact(&key).unwrap().healthy
         };
         (1..100).filter(is_unhealthy).collect()
+    }
+
+    /// Returns the second in which the restored instance at `ip` is buried. Its port is open until `open_until_ms`.
+    fn buried_in(ip: &str, open_until_ms: u64, does_client_return: bool) -> Option<u64> {
+        let (registry, key) = (Arc::new(Registry::default()), key("g@@a", ip));
+        let client = ConnectedClient { node: 0, return_ms: 15_000, is_reachable: true, registered: None };
+        let instance = Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() };
+        direct::restore(&registry, [instance_row(key.clone(), instance.clone())], 0);
+        let mut keeper = Keeper::new(registry, 60_000, 0);
+        keeper.adopt([key.clone()], 0);
+        if does_client_return {
+            keeper.open(1, ip.parse().unwrap());
+            keeper.register(1, key.service.clone(), vec![(key, instance)], Ok).unwrap();
+            keeper.close(1, 0);
+        }
+        for now_ms in (0..15_000).step_by(100) {
+            for task in keeper.tick(now_ms, &Contacts::default(), &|_| 0) {
+                match task {
+                    Task::Probe(probe) if now_ms < open_until_ms => keeper.probed(probe, Port::Open, now_ms),
+                    Task::Probe(probe) => keeper.probed(probe, Port::Refused, now_ms),
+                    Task::Ask(_, Intent::Bury(_)) => return Some(now_ms / 1_000),
+                    _ => {}
+                }
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn a_node_that_has_just_started_needs_more_than_a_refusal() {
+        assert_eq!(buried_in("10.0.0.9", 0, false), Some(10));
+        assert_eq!(buried_in("127.0.0.1", 0, false), Some(0));
+        assert_eq!(buried_in("10.0.0.9", 2_000, false), Some(2));
+        assert_eq!(buried_in("10.0.0.9", 0, true), Some(0));
     }
 
     #[test]

@@ -4,8 +4,10 @@
 //! [`Case::SilentConnection`] says when the instance is presumed dead. The silence ends with a sign of life, or if the
 //! client ends its connection. It goes on if this node does that.
 //!
-//! An accepted probe shows that the process is only busy, and is the last one of this silence. A busy process accepts
-//! no connections, so more would fill its backlog. For the same reason, all instances at a port share their probes.
+//! An accepted probe shows that the process is only busy, or that its link is back, and is the last one of this silence.
+//! A busy process accepts no connections, so more would fill its backlog. For the same reason, all instances at a port
+//! share their probes. Until then the node goes on probing, because an open port ends the presumption: a library may
+//! take half a minute to register again. After the end of the connection, the probes of the orphan do the same.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,9 +15,9 @@ use std::net::SocketAddr;
 use super::standing::{is_reachable, node_of};
 use super::{Keeper, Port, Probe, Task, address};
 use crate::model::InstanceKey;
-use crate::model::command::Command;
+use crate::model::command::{Command, Presumption};
 use crate::model::return_time::{MAX_SILENCE_MS, Rhythm};
-use crate::registry::life::{Case, Life};
+use crate::registry::life::{Case, Life, heals};
 use crate::registry::{Arrival, Lookup, Service, Slot};
 
 /// A port is probed again, and a lost command is repeated, after this many ms.
@@ -41,6 +43,8 @@ struct Silence {
     port: Port,
     /// When the instance was last presumed dead, in ms. This is `None` again once the peers have been told.
     presumed_ms: Option<u64>,
+    /// When the open port may be reported again, in ms.
+    reopen_ms: u64,
 }
 
 /// The probes of one port.
@@ -57,15 +61,6 @@ impl Silences {
         if let Some(trial) = self.ports.get_mut(&address).filter(|trial| trial.is_running) {
             *trial = Trial { is_running: false, port, ..*trial };
         }
-    }
-
-    /// Notes that the last holder has let go of an instance. Returns whether a silence is the reason, which goes on.
-    pub(super) fn note_release(&mut self, key: &InstanceKey, now_ms: u64) -> bool {
-        let goes_on = self.instances.get(key).is_some_and(|silence| now_ms >= silence.heard_ms + MAX_SILENCE_MS);
-        if !goes_on {
-            self.instances.remove(key);
-        }
-        goes_on
     }
 }
 
@@ -102,7 +97,7 @@ impl Keeper {
             let Some(heard_ms) = latest_ms else { continue };
             let rhythm = holds.iter().map(|hold| hold.rhythm(&self.connections)).max().unwrap_or_default();
             let node = holds.first().and_then(|hold| node_of(&hold.sent));
-            let silence = Silence { heard_ms, rhythm, node, port: Port::Unknown, presumed_ms: None };
+            let silence = Silence { heard_ms, rhythm, node, port: Port::Unknown, presumed_ms: None, reopen_ms: 0 };
             self.silences.instances.insert(key.clone(), silence);
         }
     }
@@ -129,33 +124,74 @@ impl Keeper {
         self.silences.ports.retain(|_, trial| trial.is_running || now_ms < trial.began_ms + MAX_SILENCE_MS);
     }
 
-    /// Probes the port, or presumes the instance dead. Returns whether nothing is left to do.
+    /// Probes the port, and presumes the instance dead or ends that. Returns whether nothing is left to do for an orphan.
     fn judge(&mut self, key: &InstanceKey, silence: &mut Silence, service: &Service, slot: &Slot, now_ms: u64) -> bool {
+        // An orphan has probes of its own.
+        let is_to_probe = silence.port != Port::Open && self.holds(key) && slot.with(is_reachable);
+        if is_to_probe && let Some(address) = address(key) {
+            let untried = Trial { began_ms: 0, is_running: false, port: Port::Unknown };
+            if silence.follow(self.silences.ports.entry(address).or_insert(untried), now_ms) {
+                self.tasks.push(Task::Probe(Probe { key: key.clone(), address, orphan: None }));
+            }
+        }
         if silence.port == Port::Open {
+            // A presumption may still have been in the queue, or the command that ends it may have got lost.
+            if now_ms >= silence.reopen_ms {
+                silence.reopen_ms = now_ms + AGAIN_MS;
+                self.note_open_port(key, service, slot, now_ms);
+            }
             return true;
         }
         if slot.for_clients().is_none() {
             self.tasks.extend(silence.presumed_ms.take().map(|_| Task::Report(key.clone())));
             return true;
         }
-        // An orphan has probes of its own.
-        if let Some(address) = address(key).filter(|_| self.holds(key) && slot.with(is_reachable)) {
-            let untried = Trial { began_ms: 0, is_running: false, port: Port::Unknown };
-            if silence.follow(self.silences.ports.entry(address).or_insert(untried), now_ms) {
-                self.tasks.push(Task::Probe(Probe { key: key.clone(), address, orphan: None }));
-            }
-        }
-        let is_queued = silence.presumed_ms.is_some_and(|at_ms| now_ms < at_ms + AGAIN_MS);
-        if silence.port == Port::Open || is_queued {
+        if silence.presumed_ms.is_some_and(|at_ms| now_ms < at_ms + AGAIN_MS) {
             return false;
         }
         let last_beat_ms = slot.last_beat_ms();
         let signs = self.registry.signs(service, slot, now_ms);
         if self.registry.verdict(&signs, silence.case(self.silences.reading_since_ms), now_ms) == Life::Silent {
             silence.presumed_ms = Some(now_ms);
-            self.tasks.push(Task::Run(Command::Presume { key: key.clone(), last_beat_ms }.into()));
+            let presume = Command::Presume { key: key.clone(), last_beat_ms, cause: Presumption::Silence };
+            self.tasks.push(Task::Run(presume.into()));
         }
         false
+    }
+
+    /// Notes that the port of an instance has accepted a probe.
+    fn note_open_port(&mut self, key: &InstanceKey, service: &Service, slot: &Slot, now_ms: u64) {
+        slot.set_spared(false);
+        if !heals(slot) {
+            return;
+        }
+        // A restored instance stays unheard, so that a takeover of its port is noticed. Peers need the sign of life.
+        if self.registry.is_member() || self.registry.is_heard(service, slot) {
+            slot.touch(now_ms);
+        }
+        self.tasks.extend([Task::Run(Command::TurnHealthy(key.clone()).into()), Task::Report(key.clone())]);
+    }
+
+    /// Like [`note_open_port`](Self::note_open_port), for the probe of an orphan, which ends what is left of its silence.
+    pub(super) fn note_open_orphan(&mut self, key: &InstanceKey, now_ms: u64) {
+        self.silences.instances.remove(key);
+        if let Lookup { service: Some(service), slot: Some(slot) } = self.registry.look_up(key) {
+            self.note_open_port(key, &service, &slot, now_ms);
+        }
+    }
+
+    /// Ends the silence of an instance that its last holder has let go of, unless that silence is the reason.
+    pub(super) fn end_silence(&mut self, key: &InstanceKey, now_ms: u64) {
+        let heard_ms = self.silences.instances.get(key).map(|silence| silence.heard_ms);
+        if heard_ms.is_some_and(|heard_ms| now_ms >= heard_ms + MAX_SILENCE_MS) {
+            return;
+        }
+        self.silences.instances.remove(key);
+        // A client that gives its connection up during an isolation has not left. Its word shows that the link is back.
+        let has_left = !heard_ms.is_some_and(|heard_ms| self.registry.hearing().isolation.was_isolated(heard_ms));
+        if let Some(slot) = self.registry.find(key) {
+            self.registry.note_origin(&slot, slot.is_remote() && !has_left);
+        }
     }
 }
 

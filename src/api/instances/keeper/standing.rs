@@ -87,9 +87,10 @@ impl Keeper {
             }
         }
         let open = self.connections.get(&hold.connection);
-        self.registry.find(&key).inspect(|slot| slot.set_remote(open.is_some_and(|open| open.is_remote)));
-        let own_ip = open.map(|open| open.ip);
-        if !is_reachable(&hold.sent) && address(&key).is_some_and(|address| Some(address.ip()) == own_ip) {
+        let is_remote = open.is_some_and(|open| open.origin.is_remote());
+        self.registry.find(&key).inspect(|slot| self.registry.note_origin(slot, is_remote));
+        let may_probe = open.zip(address(&key)).is_some_and(|(open, address)| open.origin.may_probe(address.ip()));
+        if !is_reachable(&hold.sent) && may_probe {
             self.unopened.entry(key).or_insert(Retry::begin(now_ms));
         }
     }
@@ -104,7 +105,8 @@ impl Keeper {
             now_ms < heard_ms + hold.rhythm(&self.connections).silent_ms()
                 && !self.registry.hearing().is_stale(heard_ms)
         };
-        let is_remote = |hold: &Hold| self.connections.get(&hold.connection).is_some_and(|open| open.is_remote);
+        let is_remote =
+            |hold: &Hold| self.connections.get(&hold.connection).is_some_and(|open| open.origin.is_remote());
         let alive = self.holds.iter().filter_map(|(key, holds)| Some((key, holds.iter().find(|hold| is_alive(hold))?)));
         let mut alive: Vec<_> = alive.map(|(key, hold)| (key.clone(), is_remote(hold))).collect();
         // A seed of the simulation has to give the same tasks in each run.
@@ -114,7 +116,7 @@ impl Keeper {
             self.review(&key, now_ms);
             let slot = self.registry.find(&key).filter(|slot| slot.with(|known| node_of(known).is_some()));
             let Some(slot) = slot else { continue };
-            slot.set_remote(is_remote);
+            self.registry.note_origin(&slot, is_remote);
             if slot.beat(now_ms) == Arrival::Late {
                 self.tasks.push(Task::Run(Command::TurnHealthy(key.clone()).into()));
             }
@@ -300,7 +302,7 @@ pub(super) fn is_reachable(instance: &Instance) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Contacts, Pending, by_address};
+    use super::super::{Contacts, Origin, Pending, by_address};
     use super::*;
     use crate::commit::direct;
     use crate::model::ServiceKey;
@@ -394,7 +396,7 @@ mod tests {
     #[test]
     fn many_closed_ports_take_turns() {
         let mut holders = Holders::new(&[Rhythm::Quick]);
-        holders.keeper.locate(1, [10, 0, 0, 1].into(), false);
+        holders.keeper.locate(1, Origin::new([10, 0, 0, 1].into(), false));
         let ports: Vec<u16> = (1..).take(5 * MAX_PROBES).collect();
         let (pending, command) = holders.begin_batch(1, &ports);
         holders.run(command);

@@ -1,6 +1,7 @@
 //! Lets a single node remember which instances it presumes dead, however its process ends.
 //!
-//! The *note* is a file of cells. Each has the hash of such an instance, or zeros, as a little-endian `u64`.
+//! The *note* is a file of cells. Each has the hash of such an instance, or zeros, as a little-endian `u64`. The bits of
+//! the hash are inverted if an open port may end the presumption.
 //! The file has a cell for every instance in advance, and is only overwritten in place. So it works on a full disk, a
 //! client's return costs one small write, and an interrupted write leaves each cell either old or new.
 //!
@@ -18,6 +19,7 @@ use foldhash::HashMap;
 use super::HealthNotes;
 use crate::commit::resolve::Step;
 use crate::model::Row;
+use crate::model::command::Presumption;
 use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
 use crate::os::sync::sync_content;
@@ -42,6 +44,16 @@ pub(super) struct Cell {
 /// Returns the same as [`digest::of_key`], without building the key.
 fn hash_of_slot(service: &Service, slot: &Slot) -> u64 {
     digest::of_pair(service.number(), slot.address())
+}
+
+const CAUSES: [Presumption; 2] = [Presumption::Restored, Presumption::Silence];
+
+/// Returns the content of the cell for the instance with this hash.
+fn value_of(hash: u64, cause: Presumption) -> u64 {
+    match cause {
+        Presumption::Restored => hash,
+        Presumption::Silence => !hash,
+    }
 }
 
 /// Returns the hash of the instance that clients may get after this step.
@@ -87,23 +99,33 @@ impl HealthNotes {
         store.vouch_for_note(!self.cells.is_empty());
     }
 
-    pub(super) fn presumes_dead(&self, service: &Service, slot: &Slot) -> bool {
-        !self.cells.is_empty() && self.cells.contains_key(&hash_of_slot(service, slot))
+    /// Returns why the note presumes an instance dead, if it does.
+    pub(super) fn presumption(&self, service: &Service, slot: &Slot) -> Option<Presumption> {
+        if self.cells.is_empty() {
+            return None;
+        }
+        let hash = hash_of_slot(service, slot);
+        CAUSES.into_iter().find(|cause| self.cells.contains_key(&value_of(hash, *cause)))
+    }
+
+    /// Takes the cell of the instance with this hash, whatever its cause.
+    fn take_cell(&mut self, hash: u64) -> Option<Cell> {
+        CAUSES.into_iter().find_map(|cause| self.cells.remove(&value_of(hash, cause)))
     }
 
     /// Clears the cells of the instances that `steps` bring back. Call this before the steps are applied.
     pub(in crate::commit) fn precede<'s>(&mut self, steps: impl Iterator<Item = &'s Step>, store: &mut Store) {
-        let Some(dir) = &self.dir else { return };
         let mut cleared = Vec::new();
         for step in steps {
             self.is_behind |= matches!(step, Step::Conceal(..));
             if !self.cells.is_empty() {
-                cleared.extend(offered_by(step).and_then(|hash| self.cells.remove(&hash)));
+                cleared.extend(offered_by(step).and_then(|hash| self.take_cell(hash)));
             }
         }
         if cleared.is_empty() || !store.vouches_for_note() {
             return;
         }
+        let Some(dir) = &self.dir else { return };
         let clear = |file: &File| {
             cleared.iter().try_for_each(|cell| file.write_whole_at(&[0; CELL_BYTES], (cell.index * CELL_BYTES) as u64))
         };
@@ -123,6 +145,7 @@ impl HealthNotes {
 
     /// Does what is due: adds new presumptions, lets the file grow with the registry, and ends an obsolete note.
     pub(in crate::commit) fn look_after(&mut self, registry: &Registry, store: &mut Store, now: Instant) {
+        self.look_after_machines(registry, now);
         if self.looked.is_none_or(|looked| now >= looked + PAUSE) {
             self.looked = Some(now);
             if self.is_behind || self.capacity < registry.instance_count() {
@@ -143,9 +166,13 @@ impl HealthNotes {
         let taken: foldhash::HashSet<_> = self.cells.values().map(|cell| cell.index).collect();
         let mut free = (0..).filter(|index| !taken.contains(index));
         for service in registry.services() {
-            for slot in service.slots().iter().filter(|slot| slot.is_presumed_dead() && slot.for_clients().is_none()) {
-                let new = || Cell { index: free.next().unwrap_or_default(), slot: Weak::new() };
-                self.cells.entry(hash_of_slot(&service, slot)).or_insert_with(new).slot = Arc::downgrade(slot);
+            for slot in service.slots() {
+                let Some(cause) = slot.presumption() else { continue };
+                if slot.for_clients().is_none() {
+                    let hash = hash_of_slot(&service, &slot);
+                    let index = self.take_cell(hash).map_or_else(|| free.next().unwrap_or_default(), |cell| cell.index);
+                    self.cells.insert(value_of(hash, cause), Cell { index, slot: Arc::downgrade(&slot) });
+                }
             }
         }
     }
@@ -163,9 +190,9 @@ impl HealthNotes {
             return;
         }
         let mut content = vec![[0; CELL_BYTES]; needed.max(self.capacity)];
-        for (hash, cell) in &self.cells {
+        for (value, cell) in &self.cells {
             if let Some(bytes) = content.get_mut(cell.index) {
-                *bytes = hash.to_le_bytes();
+                *bytes = value.to_le_bytes();
             }
         }
         match update(dir, true, |file| file.write_whole_at(content.as_flattened(), 0)).and_then(|()| dir.sync()) {

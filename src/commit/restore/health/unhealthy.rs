@@ -9,6 +9,7 @@ use std::io::{ErrorKind, Write};
 use serde::{Deserialize, Serialize};
 
 use super::{Assumed, HealthNotes};
+use crate::model::command::Presumption;
 use crate::registry::{Registry, Service, Slot};
 use crate::store::datadir::layout::UNHEALTHY;
 
@@ -22,6 +23,9 @@ pub(super) struct Unhealthy {
     instances: BTreeSet<(u64, u64)>,
     /// The note of `presumptions` has these too, but releases up to 0.4.0 only know this file.
     presumed_dead: BTreeSet<(u64, u64)>,
+    /// Those of them that an open port may bring back.
+    #[serde(default)]
+    silent: BTreeSet<(u64, u64)>,
 }
 
 impl HealthNotes {
@@ -34,6 +38,9 @@ impl HealthNotes {
                 let hashes = (service.number(), slot.address());
                 note.instances.insert(hashes);
                 note.presumed_dead.extend(slot.is_presumed_dead().then_some(hashes));
+                if slot.presumption() == Some(Presumption::Silence) {
+                    note.silent.insert(hashes);
+                }
             }
         }
         if !note.instances.is_empty()
@@ -72,7 +79,8 @@ impl Unhealthy {
             return Assumed::Healthy;
         }
         match (service.number(), slot.address()) {
-            hashes if self.presumed_dead.contains(&hashes) => Assumed::Dead,
+            hashes if self.silent.contains(&hashes) => Assumed::Dead(Presumption::Silence),
+            hashes if self.presumed_dead.contains(&hashes) => Assumed::Dead(Presumption::Restored),
             hashes if self.instances.contains(&hashes) => Assumed::Unhealthy,
             _ => Assumed::Healthy,
         }

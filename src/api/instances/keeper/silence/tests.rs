@@ -60,6 +60,7 @@ impl Provider {
                     self.probes += 1;
                     self.keeper.probed(probe, self.port, self.now_ms);
                 }
+                Task::Probe(probe) => self.keeper.probed(probe, self.port, self.now_ms),
                 _ => {}
             }
         }
@@ -106,6 +107,39 @@ fn a_sign_of_life_heals_at_once() {
     provider.heard_ms = provider.now_ms;
     assert!(provider.tick());
     assert_eq!(provider.lost_within(20), Some(15));
+}
+
+#[test]
+fn an_open_port_ends_the_presumption_for_one_more_timeout() {
+    // The link returns in this second. The node has ended the connection after 25 s, unless the client has done so.
+    for (second, does_client_close) in [(17, false), (17, true), (24, false), (30, false)] {
+        let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+        assert_eq!(provider.lost_within(20), Some(15));
+        while provider.now_ms < HEARD_MS + second * 1_000 {
+            assert!(!provider.tick());
+        }
+        provider.port = Port::Open;
+        if does_client_close {
+            provider.keeper.close(1, provider.now_ms);
+        }
+        assert!((0..25).any(|_| provider.tick()), "{second}");
+        let healed_ms = provider.now_ms;
+        assert_eq!(provider.lost_within(60), None, "{second}");
+        let last_beat_ms = provider.keeper.registry.find(&key(SERVICES[0], "10.0.0.1")).unwrap().last_beat_ms();
+        let closed_ms = if does_client_close { 0 } else { HEARD_MS + MAX_SILENCE_MS };
+        assert!(last_beat_ms.abs_diff(healed_ms.max(closed_ms)) <= 100, "{second}: later probes are no signs of life");
+    }
+}
+
+#[test]
+fn an_open_port_says_nothing_about_a_restored_instance() {
+    let mut provider = Provider::new(Rhythm::Quick, Some(Port::Open));
+    provider.keeper.close(1, HEARD_MS);
+    for key in SERVICES.map(|name| key(name, "10.0.0.1")) {
+        let presume = Command::Presume { key, last_beat_ms: HEARD_MS, cause: Presumption::Restored };
+        direct::carry_out(&provider.keeper.registry, presume, Stamp::default(), HEARD_MS).outcome.unwrap();
+    }
+    assert!((0..300).all(|_| !provider.tick()));
 }
 
 #[test]
