@@ -89,8 +89,10 @@ impl<'h> Case<'h> {
     pub(crate) fn was_port_seen(&self, node: usize, until_ms: u64) -> bool {
         let registered = self.deeds.iter().rfind(|deed| deed.span.to <= until_ms && matches!(deed.act, Act::Put(..)));
         let heard = self.signs().rfind(|sign| sign.span.to <= until_ms);
-        let held = registered.zip(heard).map(|(first, last)| Span::new(first.span.to, last.span.from));
-        self.is_probed() && held.is_some_and(|held| self.network.nodes[node].writable_ms(held) >= SETTLED_MS)
+        let timeline = &self.network.nodes[node];
+        let held =
+            registered.zip(heard).map(|(put, last)| Span::new(timeline.admitted_from(put.span.to), last.span.from));
+        self.is_probed() && held.is_some_and(|held| timeline.writable_ms(held) >= SETTLED_MS)
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -126,7 +128,19 @@ impl<'h> Case<'h> {
             _ if deed.span.from > span.to => false,
             Act::Update(..) => !self.is_connected(),
             Act::Takeover(_) | Act::Launched => false,
+            Act::Reachable => self.is_probed(),
             _ => true,
+        })
+    }
+
+    /// Returns the times in which the connection and the port of a client were silent, up to `until_ms`.
+    pub(crate) fn blackouts(&self, until_ms: u64) -> impl Iterator<Item = Span> {
+        let is_dark = move |deed: &&Deed<'_>| {
+            matches!(deed.act, Act::Vanished | Act::Unheard | Act::Unlinked) && deed.span.from <= until_ms
+        };
+        self.deeds.iter().filter(is_dark).map(|dark| {
+            let end = self.deeds.iter().find(|deed| *deed.act == Act::Reachable && deed.span.to >= dark.span.to);
+            Span::new(dark.span.from, end.map_or(u64::MAX, |end| end.span.to))
         })
     }
 

@@ -34,11 +34,13 @@ pub(crate) fn set_up() {
     nft("table ip lan {
         set cuts { type gid . inet_service; }
         set dark { type ipv4_addr; }
+        set rejecting { type ipv4_addr; }
         map members { type gid : ipv4_addr; }
         map zones { typeof meta skgid : ct zone; }
         chain apart { type filter hook output priority raw; ct original zone set meta skgid map @zones; }
         chain source { type nat hook postrouting priority 100; ip daddr 127.77.0.0/16 snat to meta skgid map @members; }
         chain leaving { type filter hook output priority 0; meta skgid . tcp dport @cuts meta mark set 1; }
+        chain refusing { type filter hook output priority 0; ip daddr @rejecting tcp flags syn / syn,ack reject; }
         chain arriving { type filter hook input priority 0; meta mark 1 drop; ip saddr @dark drop; }
         chain sent { type filter hook postrouting priority 0; ip daddr @dark drop; }
     }");
@@ -63,6 +65,11 @@ pub(crate) fn set_cut(from_port: u16, to_port: u16, is_cut: bool) {
 /// Drops all packets from and to a machine, or lets them pass again.
 pub(crate) fn set_dark(machine: Ipv4Addr, is_dark: bool) {
     nft(&format!("{} element ip lan dark {{ {machine} }}", if is_dark { "add" } else { "delete" }));
+}
+
+/// Lets a machine reject new connections to it, or accept them again.
+pub(crate) fn set_rejecting(machine: Ipv4Addr, rejects: bool) {
+    nft(&format!("{} element ip lan rejecting {{ {machine} }}", if rejects { "add" } else { "delete" }));
 }
 
 fn nft(script: &str) {

@@ -81,6 +81,12 @@ pub(crate) enum Fault {
     /// The first of the other machines dies with its clients.
     PowerOff,
     PowerOn,
+    /// The link of the second machine fails. Its clients live on.
+    LinkDown,
+    LinkUp,
+    /// The other machines reject the connections of the node, as a network policy does that doesn't know it yet.
+    Reject,
+    Admit,
     /// An operator writes this list of members on the node's machine.
     List(Group),
     /// An operator runs `nacre store go-on-alone`.
@@ -237,6 +243,10 @@ pub(crate) enum Act {
     Vanished,
     /// They are silent because the node has lost its network.
     Unheard,
+    /// They are silent because the link of their machine is down.
+    Unlinked,
+    /// The node can reach the machine of the client again.
+    Reachable,
     /// A new process has opened the port.
     Launched,
     /// Another service registers the address of the instance.

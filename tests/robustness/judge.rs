@@ -8,6 +8,7 @@ use crate::episodes::MEMBERS;
 use crate::history::{
     Act, Answer, Complaint, Event, Group, History, Kind, MEMBER_LOST_MS, Setting, Shown, Span, Subject, Transport, View,
 };
+use crate::lapses::DEAD_MACHINE_MS;
 use crate::network::{Network, SPREAD_MS};
 use crate::states;
 use crate::timeline::Timeline;
@@ -24,8 +25,6 @@ const ANSWER_MS: u64 = 3_000;
 const TAKEOVER_MS: u64 = 10_000;
 /// A node ends a connection that has been silent for this many ms. It looks once a second.
 const SILENCE_MS: u64 = 25_000;
-/// Callers lose a silent client after this many ms if its port is silent too.
-const DEAD_MACHINE_MS: u64 = 15_000;
 /// Every reader must have an answer in the last ms of the calm.
 const FINAL_MS: u64 = 5_000;
 pub(crate) const VIEWS_OF_CLIENTS: [View; 4] = [
@@ -277,7 +276,10 @@ impl Trial<'_> {
             let is_unheard = self.timeline.run_at(deed.known_from(self.node).min(read.to)).from > sign.span.from;
             is_unheard && self.timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS)
         });
-        if is_taken_over || self.timeline.has_long_downtime(since) {
+        if is_taken_over
+            || self.timeline.has_long_downtime(since)
+            || (shown.is_none() && case.may_be_presumed(since, read))
+        {
             return Ok(());
         }
         // A member can't tell a peer's unhealthy registration from an update, which leaves a presumption.
@@ -336,11 +338,11 @@ impl Trial<'_> {
         let is_reopened = || case.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(since));
         let mut limit_ms = match last.act {
             Act::Died if !is_reopened() && case.was_port_seen(self.node, last.span.from) => PROBE_MS,
-            Act::Vanished | Act::Unheard if case.is_connected() => {
-                let is_early = case.was_port_seen(self.node, last.span.from);
-                let offered_ms = if is_early { DEAD_MACHINE_MS } else { SILENCE_MS };
-                GRACE_MS + if shown.is_healthy { offered_ms } else { SILENCE_MS + 1_000 + timeout_ms }
+            Act::Vanished | Act::Unheard | Act::Unlinked if case.is_connected() => {
+                GRACE_MS + if shown.is_healthy { self.offered_ms(last, read) } else { SILENCE_MS + 1_000 + timeout_ms }
             }
+            // The node ends a connection that stays silent, and the time to return begins then.
+            Act::Reachable => GRACE_MS + SILENCE_MS + 1_000 + timeout_ms,
             _ if shown.is_healthy && !case.network.is_cluster() => unhealthy_ms + GRACE_MS,
             _ => timeout_ms + GRACE_MS,
         };
@@ -363,6 +365,19 @@ impl Trial<'_> {
         )
     }
 
+    /// Returns for how many ms callers may get a gRPC client's instance after the beginning of a `blackout`.
+    fn offered_ms(&self, blackout: &Deed<'_>, read: Span) -> u64 {
+        let case = self.case;
+        let is_early = case.was_port_seen(self.node, blackout.span.from);
+        let silent_ms = if is_early { DEAD_MACHINE_MS } else { SILENCE_MS };
+        let before = case.renewals(read).rfind(|deed| deed.span.to < blackout.span.from);
+        let is_connected = before.is_some_and(|deed| {
+            deed.act.answer() == Some(&Answer::Done) && self.timeline.counts_from(read.to) <= deed.span.from
+        });
+        // Without a connection, and after a start or an isolation, the client has its time to return.
+        if is_connected { silent_ms } else { silent_ms.max(case.timeouts_ms().map_or(0, |(_, timeout_ms)| timeout_ms)) }
+    }
+
     /// Returns the absences that tell whether a reader with this `view` would have got the subject, the latest first.
     fn absences(&self, view: View) -> impl Iterator<Item = Span> {
         let comparable =
@@ -375,6 +390,10 @@ impl Trial<'_> {
         let heard = deeds.rfind(|deed| deed.span.from <= read.to && matches!(deed.act, Act::Put(..) | Act::Beat(_)));
         let unheard = heard.map_or(0, |deed| deed.span.to + 1)..read.from;
         self.absences(view).take_while(|gone| gone.to >= unheard.start).any(|gone| {
+            let is_record_gone = self.absences.contains(&(gone, View::Catalog));
+            if !is_record_gone && self.case.may_be_healed(gone, read) {
+                return false;
+            }
             let run = self.timeline.run_at(gone.from);
             let rest = Span::new(gone.to, run.to);
             // A full disk may refuse an expiry. If the instance still had to exist, it was presumed dead instead.

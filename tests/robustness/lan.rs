@@ -12,7 +12,7 @@ use parking_lot::RwLock;
 
 use crate::firewall;
 
-/// The first machine dies in some seeds. The second one never does.
+/// The first machine dies in some seeds. The second one never does, but its link fails.
 pub(crate) const MACHINES: usize = 2;
 
 /// What a client has to know of the faults of its machine.
@@ -20,6 +20,8 @@ pub(crate) const MACHINES: usize = 2;
 pub(crate) struct State {
     pub(crate) is_off: bool,
     pub(crate) is_unreachable: bool,
+    pub(crate) is_unlinked: bool,
+    pub(crate) rejects: bool,
     /// How often the machine has started again, and how often its connections were cut.
     pub(crate) boots: u32,
     pub(crate) cuts: u32,
@@ -27,7 +29,7 @@ pub(crate) struct State {
 
 impl State {
     pub(crate) fn is_dark(self) -> bool {
-        self.is_off || self.is_unreachable
+        self.is_off || self.is_unreachable || self.is_unlinked
     }
 }
 
@@ -77,14 +79,18 @@ impl RemoteMachine {
         }
     }
 
-    /// Changes the state while no request is under way, and lets the firewall follow.
-    pub(crate) fn change(&self, change: impl FnOnce(&mut State)) {
+    /// Changes the state while no request is under way, and lets the firewall follow. Returns the old and the new state.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut State)) -> [State; 2] {
         let mut state = self.state.write();
-        let was_dark = state.is_dark();
+        let before = *state;
         change(&mut state);
-        if state.is_dark() != was_dark {
+        if state.is_dark() != before.is_dark() {
             firewall::set_dark(self.address(true), state.is_dark());
         }
+        if state.rejects != before.rejects {
+            firewall::set_rejecting(self.address(true), state.rejects);
+        }
+        [before, *state]
     }
 }
 

@@ -5,6 +5,8 @@ use crate::case::{Case, Deed};
 use crate::history::{Act, Group, MEMBER_LOST_MS, Span};
 use crate::network::REUNION_MS;
 
+/// Callers lose a silent client after this many ms if its port is silent too.
+pub(crate) const DEAD_MACHINE_MS: u64 = 15_000;
 /// A member passes a sign of life on within this many ms, and its peers may take it for that much older.
 const REPORT_MS: u64 = 6_000;
 /// A member that doesn't own a service waits at least this many ms before it shows an instance as unhealthy.
@@ -100,6 +102,26 @@ impl Case<'_> {
             }
         }
         since.to + self.history.slack_ms >= heard_until.min(told_until)
+    }
+
+    /// Whether a single node may presume a gRPC client dead at a `read`, because of a blackout `since` its last sign of
+    /// life. An open port ends that.
+    pub(crate) fn may_be_presumed(&self, since: Span, read: Span) -> bool {
+        let is_cause = |blackout: Span| {
+            let healed_ms = self.network.nodes[0].healed_by(blackout.to);
+            let is_healed = read.from > healed_ms && self.was_port_seen(0, blackout.from);
+            !is_healed && self.may_lapse(0, Span::new(since.from, since.to.min(healed_ms)), DEAD_MACHINE_MS)
+        };
+        self.is_connected() && self.blackouts(read.to).filter(|blackout| blackout.to >= since.from).any(is_cause)
+    }
+
+    /// Whether an open port may have ended a presumption between the read that has shown it as `gone`, and a later `read`.
+    pub(crate) fn may_be_healed(&self, gone: Span, read: Span) -> bool {
+        let heals = |blackout: Span| {
+            let has_ended = self.deeds.iter().any(|deed| deed.span.to == blackout.to && deed.span.from <= read.to);
+            has_ended && gone.touches(Span::new(blackout.from, self.network.nodes[0].healed_by(blackout.to)))
+        };
+        self.is_probed() && self.blackouts(read.to).any(heals)
     }
 
     /// Whether a member that has missed heartbeats may have changed the instance, and passed its health on with that.

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use crate::client::Client;
 use crate::episodes::MEMBERS;
 use crate::history::{Act, Answer, Complaint, End, Fault, Group, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
-use crate::lan::State;
+use crate::lan::{RemoteMachine, State};
 use crate::machine::Machine;
 use crate::roster::Roster;
 use crate::schedule::{Habit, Planned, REMOTE, Schedule};
 use crate::server::{Server, name_members, settled, tested_program};
 use crate::stage::{SERVICE, Seat, Stage};
-use crate::transports::{Failure, Http, PASSWORD, parse};
+use crate::transports::{Failure, Http, PASSWORD, SHORT_PATIENCE, parse};
 use crate::wait::wait_for_ok;
 use crate::{firewall, readers, records, rehearsals, starvation, writers};
 
@@ -26,6 +27,7 @@ const WARM_UP_MS: u64 = 2_000;
 
 /// A node notices within this many ms that a file of its log is gone, and writes its data again.
 const REWRITE_MS: u64 = 3_000;
+const MONITOR_PERIOD_MS: u64 = 2_000;
 
 pub(crate) struct Run {
     pub(crate) history: History,
@@ -93,6 +95,9 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
         }
         if schedule.nodes == 1 {
             scope.spawn(move || rehearsals::operate(stage, data, &|| Server::prepared(&[], &properties(schedule))));
+        }
+        if schedule.has_monitor {
+            scope.spawn(|| monitor(stage.at(0)));
         }
         scope.spawn(|| writers::operate(stage));
         scope.spawn(|| {
@@ -173,22 +178,46 @@ fn create_unprotected(http: &mut Http) {
 fn silence(seat: Seat<'_>, fault: Fault) {
     let stage = seat.stage;
     let from = stage.now_ms();
-    let count = if matches!(fault, Fault::Unplug | Fault::Plug) { stage.machines.len() } else { 1 };
-    for (number, machine) in stage.machines.iter().enumerate().take(count) {
-        machine.change(|state| match fault {
-            Fault::PowerOff => state.is_off = true,
-            Fault::PowerOn => *state = State { is_off: false, boots: state.boots + 1, ..*state },
-            _ => *state = State { is_unreachable: fault == Fault::Unplug, cuts: state.cuts + 1, ..*state },
+    let is_hit = |number: usize| match fault {
+        Fault::PowerOff | Fault::PowerOn => number == 0,
+        Fault::LinkDown | Fault::LinkUp => number == 1,
+        _ => true,
+    };
+    for (number, machine) in stage.machines.iter().enumerate().filter(|(number, _)| is_hit(*number)) {
+        let [before, after] = machine.change(|state| {
+            match fault {
+                Fault::PowerOff => state.is_off = true,
+                Fault::PowerOn => *state = State { is_off: false, boots: state.boots + 1, ..*state },
+                Fault::LinkDown | Fault::LinkUp => state.is_unlinked = fault == Fault::LinkDown,
+                Fault::Reject | Fault::Admit => state.rejects = fault == Fault::Reject,
+                _ => state.is_unreachable = fault == Fault::Unplug,
+            }
+            state.cuts += u32::from(matches!(fault, Fault::Unplug | Fault::LinkDown | Fault::Reject));
         });
         let act = match fault {
             Fault::PowerOff => Act::Vanished,
-            Fault::Unplug if !machine.state.read().is_off => Act::Unheard,
-            _ => continue,
+            _ if before.is_dark() == after.is_dark() => continue,
+            Fault::Unplug => Act::Unheard,
+            Fault::LinkDown => Act::Unlinked,
+            _ => Act::Reachable,
         };
         let roles = stage.schedule.roles.iter().enumerate();
         roles
             .filter(|(_, role)| role.habit == Habit::Remote(number))
             .for_each(|(at, _)| seat.record(at, from, act.clone()));
+    }
+}
+
+/// Plays a kubelet and a Prometheus beside the node, which reach it even when it has lost its network.
+fn monitor(mut seat: Seat<'_>) {
+    let neighbour = RemoteMachine::new();
+    neighbour.enter();
+    seat.http.set_ip(neighbour.gateway().into());
+    while seat.stage.wait(MONITOR_PERIOD_MS) {
+        for path in ["/nacos/v1/console/health/readiness", "/nacos/actuator/prometheus", "/nacos/prometheus"] {
+            // Only the requests matter here. The readers check that the node answers.
+            let _ = Client::with_timeout(seat.http, SHORT_PATIENCE).send("GET", path, &[], None);
+        }
     }
 }
 
@@ -271,6 +300,7 @@ impl Node {
                 firewall::set_cut(seat.http.port(), stage.at(to).http.port(), fault == Fault::Cut(to))
             }
             Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => silence(seat, fault),
+            Fault::LinkDown | Fault::LinkUp | Fault::Reject | Fault::Admit => silence(seat, fault),
             Fault::List(members) => name_members(&self.server, &addresses(stage, members)),
             Fault::GoOnAlone => self.machine.go_on_alone(&tested_program()),
             Fault::Settled(members) => drop(settled(&addresses(stage, members))),

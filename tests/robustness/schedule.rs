@@ -13,7 +13,9 @@ use crate::lan::MACHINES;
 const FAULTS_MS: u64 = 60_000;
 /// The time to return that a Java client has by default.
 const RETURN_MS: u64 = 15_000;
-/// The calm after the faults is longer than every timeout.
+/// That of a Python client, which only registers again by a timer.
+pub(crate) const PYTHON_RETURN_MS: u64 = 40_000;
+/// The calm after the faults is longer than the timeout of every client that dies.
 const CALM_MS: u64 = 32_000;
 /// A downtime of this many ms counts as long, however the node has ended.
 const LONG_MS: u64 = MAX_DOWNTIME_MS * 13 / 10;
@@ -25,6 +27,8 @@ pub(crate) const REMOTE: &str = "remote";
 pub(crate) const HEARD_MS: u64 = 5_000;
 /// An outage of this many ms is longer than a timeout, and shorter than the longest isolation.
 pub(crate) const OUTAGE_MS: u64 = 18_000;
+/// A link that is up for this many ms lets each remote client act.
+const MOMENT_MS: u64 = 2_000;
 /// A member may also stay unfit for a while.
 const CLUSTER_CALM_MS: u64 = 60_000;
 
@@ -75,6 +79,8 @@ pub(crate) struct Schedule {
     pub(crate) old_member: Option<usize>,
     pub(crate) durability: Durability,
     pub(crate) has_auth: bool,
+    /// Whether health probes and scrapes come from a neighbour that no outage cuts off.
+    pub(crate) has_monitor: bool,
     /// Whether the store is compacted all the time.
     pub(crate) compacts: bool,
     /// The longest pause of a publisher or the operator, in ms. A long one lets the store come to rest.
@@ -109,6 +115,8 @@ impl Schedule {
         }
         schedule.faults = with_mistakes(&schedule, &mut rng);
         add_silences(&mut schedule, &mut rng);
+        add_rejection(&mut schedule.faults, &mut rng);
+        schedule.has_monitor = rng.bool();
         for machine in 0..MACHINES {
             let connected = |is_probed| (Kind::Connected { timeout_ms: RETURN_MS, is_probed }, Transport::Grpc);
             let beating = (Kind::Beating { unhealthy_ms: 15_000, timeout_ms: 20_000 }, Transport::Http);
@@ -116,6 +124,8 @@ impl Schedule {
                 schedule.roles.push(Role { namespace: REMOTE, ..role(kind, transport, Habit::Remote(machine)) });
             }
         }
+        let python = Kind::Connected { timeout_ms: PYTHON_RETURN_MS, is_probed: true };
+        schedule.roles.push(Role { namespace: REMOTE, ..role(python, Transport::Grpc, Habit::Remote(1)) });
         schedule
     }
 
@@ -129,6 +139,7 @@ impl Schedule {
         let mut rng = Rng::with_seed(seed);
         Self {
             has_auth: false,
+            has_monitor: false,
             seed,
             nodes: 1,
             old_member: None,
@@ -222,32 +233,82 @@ fn with_mistakes(schedule: &Schedule, rng: &mut Rng) -> Vec<Planned> {
     faults
 }
 
-/// Adds the death of a machine, and an outage of the node's network. In every other seed, no fault overlaps the outage.
+/// Whether the last of the `earlier` faults that is one of `opening` and `closing` is the first of them.
+fn is_in(earlier: &[Planned], opening: Fault, closing: Fault) -> bool {
+    earlier.iter().map(|one| one.fault).rfind(|one| [opening, closing].contains(one)) == Some(opening)
+}
+
+/// Inserts a `group` of faults at a place that `fits`, and returns where it ends. A fault of the network waits for the
+/// requests under way, so the node must run there, and not be paused.
+fn insert(
+    faults: &mut Vec<Planned>,
+    rng: &mut Rng,
+    fits: impl Fn(&[Planned]) -> bool,
+    group: &[(u64, Fault)],
+) -> usize {
+    let is_up = |earlier: &[Planned]| {
+        let is_of_process = |one: &Fault| matches!(one, Fault::Start | Fault::Resume | Fault::Pause | Fault::End(_));
+        earlier
+            .iter()
+            .map(|one| one.fault)
+            .rfind(is_of_process)
+            .is_none_or(|one| matches!(one, Fault::Start | Fault::Resume))
+    };
+    let places: Vec<_> = (0..=faults.len()).filter(|at| is_up(&faults[..*at]) && fits(&faults[..*at])).collect();
+    let at = pick(rng, &places);
+    faults.splice(at..at, group.iter().map(|&(wait_ms, fault)| Planned { wait_ms, node: 0, fault }));
+    at + group.len()
+}
+
+/// Adds the death of a machine, and an outage of the node's network. In even seeds, the outage is long, and at most a
+/// restart or a short return of the link disturbs it. In odd ones, any faults overlap it, and one machine loses its link.
 fn add_silences(schedule: &mut Schedule, rng: &mut Rng) {
     let faults = &mut schedule.faults;
-    // A fault of the network waits for the requests under way, so the node must not be paused.
-    let mut insert = |from: usize, group: &[(u64, Fault)]| {
-        let is_up = |at: &usize| {
-            let is_of_process =
-                |one: &&Planned| matches!(one.fault, Fault::Start | Fault::Resume | Fault::Pause | Fault::End(_));
-            faults[..*at]
-                .iter()
-                .rfind(is_of_process)
-                .is_none_or(|one| matches!(one.fault, Fault::Start | Fault::Resume))
-        };
-        let at = pick(rng, &(from..=faults.len()).filter(is_up).collect::<Vec<_>>());
-        faults.splice(at..at, group.iter().map(|&(wait_ms, fault)| Planned { wait_ms, node: 0, fault }));
-        at + group.len()
-    };
-    let died = insert(0, &[(HEARD_MS, Fault::PowerOff)]);
+    let died = insert(faults, rng, |_| true, &[(HEARD_MS, Fault::PowerOff)]);
     if !schedule.seed.is_multiple_of(3) {
-        insert(died, &[(0, Fault::PowerOn)]);
+        insert(faults, rng, |earlier| earlier.len() >= died, &[(0, Fault::PowerOn)]);
     }
+    let end = Fault::End(pick(rng, &[End::Kill, End::Stop]));
     if schedule.seed.is_multiple_of(2) {
-        insert(0, &[(HEARD_MS + 100, Fault::Unplug), (OUTAGE_MS, Fault::Plug)]);
+        let mut outage = vec![(HEARD_MS + 100, Fault::Unplug)];
+        if schedule.seed.is_multiple_of(4) {
+            outage.extend([(rng.u64(..4_000), end), (0, Fault::Start)]);
+        }
+        outage.push((OUTAGE_MS, Fault::Plug));
+        if schedule.seed % 8 == 2 {
+            outage.extend([(MOMENT_MS, Fault::Unplug), (rng.u64(3_000..12_000), Fault::Plug)]);
+        }
+        insert(faults, rng, |_| true, &outage);
+        return;
+    }
+    let unplugged = insert(faults, rng, |_| true, &[(0, Fault::Unplug)]);
+    insert(faults, rng, |earlier| earlier.len() >= unplugged, &[(0, Fault::Plug)]);
+    let mut blip = vec![(HEARD_MS, Fault::LinkDown)];
+    if rng.u8(..4) == 0 {
+        blip.extend([(OUTAGE_MS, end), (0, Fault::Start), (rng.u64(..3_000), Fault::LinkUp)]);
     } else {
-        let unplugged = insert(0, &[(0, Fault::Unplug)]);
-        insert(unplugged, &[(0, Fault::Plug)]);
+        blip.push((pick(rng, &[5_000, 13_000, 16_000, 16_000, 20_000, 25_000]), Fault::LinkUp));
+    }
+    // Without the first machine, this would be another outage.
+    let has_network = |earlier: &[Planned]| {
+        !is_in(earlier, Fault::PowerOff, Fault::PowerOn) && !is_in(earlier, Fault::Unplug, Fault::Plug)
+    };
+    let next = insert(faults, rng, has_network, &blip);
+    faults.get_mut(next).into_iter().for_each(|next| next.wait_ms = next.wait_ms.max(MOMENT_MS));
+}
+
+/// Lets the other machines reject the node's connections for the first seconds after one of its starts.
+fn add_rejection(faults: &mut Vec<Planned>, rng: &mut Rng) {
+    let fits = |at: &usize| {
+        let is_dark =
+            is_in(&faults[..*at], Fault::Unplug, Fault::Plug) || is_in(&faults[..*at], Fault::LinkDown, Fault::LinkUp);
+        faults[*at].fault == Fault::Start && !is_dark
+    };
+    let starts: Vec<_> = (0..faults.len()).filter(fits).collect();
+    if let Some(at) = rng.choice(starts) {
+        let planned = |wait_ms, fault| Planned { wait_ms, node: 0, fault };
+        let start = faults[at];
+        faults.splice(at..=at, [planned(0, Fault::Reject), start, planned(rng.u64(1_000..4_000), Fault::Admit)]);
     }
 }
 

@@ -19,6 +19,8 @@ const TICK_MS: u64 = 100;
 const UNNOTICED_MS: u64 = 500;
 /// A node is isolated after this many ms without a request from another machine, at the earliest.
 const QUIET_MS: u64 = 10_000;
+/// A harmless event excuses nothing once it has been over for this many ms.
+const HEALING_MS: u64 = 5_000;
 /// libfaketime shows a step of the clock within this many ms.
 const CLOCK_LAG_MS: u64 = 2_000;
 
@@ -37,6 +39,8 @@ pub(crate) struct Timeline<'h> {
     writable: Vec<Span>,
     /// For each member, the times in which the way to it may have been cut.
     cuts: Vec<Vec<Span>>,
+    /// The times in which the other machines may have rejected its connections.
+    rejections: Vec<Span>,
 }
 
 /// Returns how many ms of `spans` lie `within` a time.
@@ -110,6 +114,7 @@ impl<'h> Timeline<'h> {
         let cuts_to =
             |to| pairs(history, node, move |fault| fault == Fault::Cut(to), move |fault| fault == Fault::Mend(to));
         let cuts = (0..history.nodes.len()).map(|to| cuts_to(to).map(outer).collect()).collect();
+        let rejections = pairs(history, node, |fault| fault == Fault::Reject, |fault| fault == Fault::Admit);
         Self {
             durability: history.durability,
             slack_ms: history.slack_ms,
@@ -120,6 +125,7 @@ impl<'h> Timeline<'h> {
             full,
             writable,
             cuts,
+            rejections: rejections.map(outer).collect(),
         }
     }
 
@@ -172,18 +178,46 @@ impl<'h> Timeline<'h> {
         rewind(&self.awake, to, awake_ms).max(self.run_at(to).from)
     }
 
-    /// Whether the node must have noticed the `outage` of its network, and this time lies within its isolation.
+    /// Whether the node must have noticed the `outage` of its network, and this time lies within its isolation. A restart
+    /// that comes before any timeout lets the isolation begin later.
     pub(crate) fn is_isolated(&self, outage: Span, silence: Span) -> bool {
-        let undisturbed = Span::new(outage.from.saturating_sub(HEARD_MS), outage.from + OUTAGE_MS);
+        let heard = Span::new(outage.from.saturating_sub(HEARD_MS), outage.to);
+        let is_restart =
+            |(span, fault): &&(Span, Fault)| *fault == Fault::Start && span.touches(Span::new(outage.to, silence.to));
+        let begin = self.faults.iter().rfind(is_restart).map_or(outage, |(start, _)| *start);
+        let undisturbed = Span::new(heard.from, if begin == outage { begin.from } else { begin.to } + OUTAGE_MS);
         let disturbs = |(span, fault): &(Span, Fault)| match fault {
-            Fault::Unplug | Fault::Plug | Fault::PowerOn => span.touches(undisturbed) && !span.touches(outage),
+            Fault::Unplug | Fault::Plug | Fault::PowerOn | Fault::LinkUp => {
+                span.touches(undisturbed) && !span.touches(outage)
+            }
             _ => false,
         };
-        let isolation = Span::new(undisturbed.from, (outage.from + QUIET_MS + MAX_DOWNTIME_MS) - self.slack_ms);
+        let isolation = Span::new(heard.from, (begin.from + QUIET_MS + MAX_DOWNTIME_MS) - self.slack_ms);
         isolation.contains(silence)
-            && self.serves(Span::new(undisturbed.from, silence.to))
-            && !self.is_full(Span::new(undisturbed.from, outage.to))
+            && begin.from < outage.from + QUIET_MS
+            && self.serves(heard)
+            && self.serves(Span::new(begin.to.min(silence.to), silence.to))
+            && !self.is_full(heard)
             && !self.faults.iter().any(disturbs)
+    }
+
+    /// Returns from when on the node's connections are not rejected, at `at_ms` or later.
+    pub(crate) fn admitted_from(&self, at_ms: u64) -> u64 {
+        self.rejections.iter().find(|span| span.touches(Span::new(at_ms, at_ms))).map_or(at_ms, |span| span.to)
+    }
+
+    /// Returns by when the node must have made up for a harmless event that has ended at `end_ms`.
+    pub(crate) fn healed_by(&self, end_ms: u64) -> u64 {
+        let able = without(self.awake.clone(), &self.rejections);
+        let mut left_ms = HEALING_MS + self.slack_ms;
+        for span in able.iter().filter(|span| span.to > end_ms) {
+            let from = span.from.max(end_ms);
+            if span.to - from >= left_ms {
+                return from + left_ms;
+            }
+            left_ms -= span.to - from;
+        }
+        u64::MAX
     }
 
     /// Returns from when the node has to count a silence that it judges at `at_ms`. That is its start, or the first

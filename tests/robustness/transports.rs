@@ -119,6 +119,14 @@ pub(crate) struct Grpc {
 
 impl Grpc {
     pub(crate) fn connect(seat: Seat<'_>, patience: Duration) -> Reply<Self> {
+        Self::connect_as(seat, patience, "Nacos-Java-Client:v2.5.1")
+    }
+
+    pub(crate) fn connect_as_python(seat: Seat<'_>, patience: Duration) -> Reply<Self> {
+        Self::connect_as(seat, patience, "Nacos-Python-Client:v3.2.0")
+    }
+
+    fn connect_as(seat: Seat<'_>, patience: Duration, version: &str) -> Reply<Self> {
         let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
         let connecting = async {
             let socket = TcpStream::connect((seat.http.ip(), seat.grpc_port)).await.ok()?;
@@ -127,7 +135,7 @@ impl Grpc {
             client.patience = patience;
             seat.stage.token.get().into_iter().for_each(|token| client.log_in(token));
             client.try_request("ServerCheckRequest", json!({})).await.ok()?;
-            let introduction = json!({"clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {}});
+            let introduction = json!({"clientVersion": version, "abilityTable": {}});
             client.open_stream(Some(introduction)).await.ok()?;
             client.receive().await.map(|_| client)
         };

@@ -2,11 +2,13 @@
 
 use serde_json::json;
 
-use crate::history::Act::{Beat, Died, Launched, Put, Read, Remove, Takeover, Unheard, Update, Vanished};
+use crate::history::Act::{
+    Beat, Died, Launched, Put, Reachable, Read, Remove, Takeover, Unheard, Unlinked, Update, Vanished,
+};
 use crate::history::Answer::{Done, Lost, NotFound, Refused};
 use crate::history::Durability::{Interval, Synced, Written};
 use crate::history::Fault::{
-    BlockedStart, Clock, FailedStart, FillDisk, FreeDisk, LoseFile, Pause, Plug, Resume, Start, Unplug,
+    Admit, BlockedStart, Clock, FailedStart, FillDisk, FreeDisk, LoseFile, Pause, Plug, Reject, Resume, Start, Unplug,
 };
 use crate::history::Kind::{Configuration, Persistent};
 use crate::history::{
@@ -178,7 +180,36 @@ fn a_dead_machine_goes_and_a_lost_network_takes_nothing() {
         (Some(Heals), BEATING, &[(29, Plug)], &waits(28, UNHEALTHY)),
         (None, PROBED, &[(24, Plug)], &waits(28, MISSING)),
         (None, PROBED, &[], &waits(31, MISSING)),
-        (None, PROBED, &[(11, KILL), (12, Start)], &waits(28, MISSING)),
+        (Some(NoGap), PROBED, &[(11, KILL), (12, Start)], &waits(28, MISSING)),
+        (None, PROBED, &[(11, KILL), (12, Start)], &waits(33, MISSING)),
+    ];
+    for (rule, kind, faults, acts) in table {
+        assert_breaks(&history(*kind, faults, acts), *rule);
+    }
+}
+
+#[test]
+fn a_harmless_event_excuses_nothing_after_its_end() {
+    const PYTHON: Kind = Kind::Connected { timeout_ms: 40_000, is_probed: true };
+    const BEHIND_NAT: Kind = Kind::Connected { timeout_ms: 40_000, is_probed: false };
+    let blip = |end_s, reads: Timed<'_, Act>| {
+        let mut acts = [&[(9, Beat(Done)), (10, Unlinked), (end_s, Reachable)], reads].concat();
+        acts.sort_by_key(|(s, _)| *s);
+        acts
+    };
+    #[rustfmt::skip]
+    let table: &[Row<'_>] = &[
+        (Some(Heals), PYTHON, &[], &blip(26, &[(22, MISSING)])),
+        (Some(Goes), PYTHON, &[], &blip(30, &[(28, THERE)])),
+        (None, PYTHON, &[], &blip(26, &[(25, MISSING), (31, MISSING), (32, THERE)])),
+        (Some(Heals), PYTHON, &[], &blip(26, &[(32, MISSING)])),
+        (Some(Heals), PYTHON, &[], &blip(15, &[(25, MISSING)])),
+        (None, BEHIND_NAT, &[], &blip(36, &[(45, MISSING)])),
+        (Some(StaysGone), BEHIND_NAT, &[], &blip(36, &[(35, MISSING), (45, THERE)])),
+        (Some(StaysGone), PYTHON, &[], &blip(36, &[(25, MISSING), (26, THERE)])),
+        (Some(NoGap), PYTHON, &[(27, KILL), (28, Start)], &blip(30, &[(36, MISSING)])),
+        (None, PYTHON, &[(27, KILL), (28, Reject), (29, Start), (33, Admit)], &blip(27, &[(36, MISSING)])),
+        (Some(NoGap), PYTHON, &[(5, KILL), (6, Reject), (7, Start), (9, Admit)], &[(8, MISSING)]),
     ];
     for (rule, kind, faults, acts) in table {
         assert_breaks(&history(*kind, faults, acts), *rule);

@@ -11,13 +11,15 @@ use crate::grpc_client::{batch_request, instance_request};
 use crate::history::{Act, Answer, Complaint, Kind, Setting, Transport};
 use crate::lan::{RemoteMachine, State};
 use crate::records;
-use crate::schedule::{Habit, Role, pick};
+use crate::schedule::{Habit, PYTHON_RETURN_MS, Role, pick};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, SHORT_PATIENCE, answer_of};
 use crate::wait::wait_for_ok;
 
 /// A client on another machine acts at this interval in ms.
 pub(crate) const REMOTE_PERIOD_MS: u64 = 800;
+/// After a cut, the timer of a Python client lets it register again within 30 s. This many ms leave it the end of the calm.
+const PYTHON_TIMER_MS: u64 = 25_000;
 
 /// What a client is doing until its next decision.
 #[derive(Clone, Copy, PartialEq)]
@@ -74,12 +76,13 @@ pub(crate) fn own(stage: &Stage<'_>, subject: usize) {
     }
 }
 
-/// Plays a client on another machine until the run is over. After a cut, it connects anew at once.
+/// Plays a client on another machine until the run is over. After a cut, it registers again as soon as its library would.
 pub(crate) fn own_remotely(stage: &Stage<'_>, subject: usize, machine: &RemoteMachine) {
     machine.enter();
     let mut owner = Owner::new(stage, subject);
     owner.seat.http.set_ip(machine.gateway().into());
     let mut known = None;
+    let mut timer_ms = 0;
     loop {
         let state = machine.state.read();
         if !state.is_dark() {
@@ -88,12 +91,19 @@ pub(crate) fn own_remotely(stage: &Stage<'_>, subject: usize, machine: &RemoteMa
                 owner.port = None;
                 owner.grpc = None;
                 owner.decide(&mut Rng::with_seed(0));
-            } else if known != Some(*state) {
+            } else if known.is_some_and(|known| known.cuts != state.cuts) {
                 owner.phase = if owner.grpc.take().is_some() { Phase::Putting } else { owner.phase };
                 owner.http = Http::of_library(owner.seat, PATIENCE);
+                if owner.is_python() && stage.now_ms() >= timer_ms {
+                    timer_ms = stage.now_ms() + PYTHON_TIMER_MS;
+                }
             }
             known = Some(*state);
-            owner.work();
+            if stage.now_ms() >= timer_ms {
+                owner.work();
+            } else {
+                owner.accept_probes();
+            }
         }
         drop(state);
         if !stage.wait(REMOTE_PERIOD_MS) {
@@ -236,8 +246,16 @@ impl<'s> Owner<'s> {
         }
     }
 
-    fn work(&mut self) {
+    fn is_python(&self) -> bool {
+        matches!(self.role.kind, Kind::Connected { timeout_ms: PYTHON_RETURN_MS, .. })
+    }
+
+    fn accept_probes(&self) {
         while self.port.as_ref().is_some_and(|port| port.accept().is_ok()) {}
+    }
+
+    fn work(&mut self) {
+        self.accept_probes();
         if self.phase == Phase::Holding {
             self.beat();
         }
@@ -246,7 +264,8 @@ impl<'s> Owner<'s> {
         }
         let connecting_ms = self.stage.now_ms();
         if self.role.transport == Transport::Grpc && self.grpc.as_mut().is_none_or(|grpc| grpc.listen(0).is_err()) {
-            self.grpc = Grpc::connect(self.seat, patience(self.stage, self.role)).ok();
+            let connect = if self.is_python() { Grpc::connect_as_python } else { Grpc::connect };
+            self.grpc = connect(self.seat, patience(self.stage, self.role)).ok();
             self.is_registered = false;
         }
         // A deregistration only removes a whole batch on its own connection. The Java client also registers again first.
