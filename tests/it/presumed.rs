@@ -1,9 +1,11 @@
 //! Tests that a single node remembers whom it presumes dead, and never hides a client that is back.
 
 use std::fs;
+use std::net::TcpListener;
 use std::process::Command;
 use std::time::Duration;
 
+use crate::abilities::lacks_loopback_network;
 use crate::client::encode;
 use crate::program::{nacre, succeed};
 use crate::requests::{Requests, instance_target};
@@ -143,6 +145,34 @@ fn a_stored_note_opens_whole() {
     assert_eq!(offered(&server), [1]);
     beat(&server, 3);
     assert_eq!(offered(&server), [1, 3]);
+}
+
+/// The program of commit 4492284 has written this folder, with its clock in the year 2200. It was killed while the port
+/// 9158 of a gRPC client's instance was silent. The instance with the port 1 counted as one of another machine.
+#[test]
+fn stored_notes_of_a_silence_and_of_other_machines_open_whole() {
+    if lacks_loopback_network() {
+        return;
+    }
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/silent/killed.tar.gz");
+    let mut server = Server::stopped(&[], |home| {
+        succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home));
+    });
+    server.enable_grpc();
+    let machines = server.home().join("data/machines.json");
+    let _port = TcpListener::bind((IP, 9_158)).unwrap();
+    server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", "127.0.0.1");
+    server.restart();
+    server.assert_undamaged();
+    assert_eq!(offered(&server), [1]);
+
+    server.set_variable("NACRE_HEALTH_ALLOW_NETWORKS", IP);
+    server.term_and_restart();
+    wait_for_value(PATIENCE, "the open port", [1, 9_158], || offered(&server));
+    assert_eq!(fs::read_to_string(&machines).unwrap(), format!("[\"{IP}\"]"));
+    server.change("DELETE", &instance_target("s", IP, 1, ""));
+    server.change("DELETE", &instance_target("s", IP, 9_158, ""));
+    wait_for_value(PATIENCE, "the note of machines", false, || machines.exists());
 }
 
 fn register_by_library(server: &Server, port: u16, weight: u8, version: &str) {
