@@ -115,7 +115,9 @@ impl Schedule {
         }
         schedule.faults = with_mistakes(&schedule, &mut rng);
         add_silences(&mut schedule, &mut rng);
-        add_rejection(&mut schedule.faults, &mut rng);
+        if rng.bool() {
+            add_rejection(&mut schedule.faults, &mut rng);
+        }
         schedule.has_monitor = rng.bool();
         for machine in 0..MACHINES {
             let connected = |is_probed| (Kind::Connected { timeout_ms: RETURN_MS, is_probed }, Transport::Grpc);
