@@ -36,7 +36,7 @@ const CONNECT_WAIT: Duration = Duration::from_secs(1);
 /// An isolated node looks at this interval in ms which services have a living instance.
 const SURVEY_MS: u64 = 1_000;
 /// After an isolation, the node looks at the same interval whether a spared instance has been heard. It does so for this
-/// many ms, which is more than the timeout of any client.
+/// many ms, which is more than the default timeout of any client.
 const RETURN_MS: u64 = 90_000;
 
 /// Looks for an isolation, and tells the registry what it finds.
@@ -47,7 +47,7 @@ pub(crate) struct Watch {
     /// The time of the request before the quiet that `phase` is about.
     request_ms: u64,
     phase: Phase,
-    /// When the node has last been looked at, in ms.
+    /// The time of the previous tick, in ms. An instance that was heard since then has ended the isolation itself.
     ticked_ms: u64,
     /// The instances that the last isolation has spared, until one of them is heard.
     spared: Vec<Arc<Slot>>,

@@ -126,7 +126,8 @@ pub(crate) enum Age {
 }
 
 impl Age {
-    /// Returns the value of [`Fact::age_ms`].
+    /// Returns the value of [`Fact::age_ms`]. The two markers share the greatest numbers: verdicts have the odd ones and
+    /// presumptions the even ones, and each ms of delay lowers the number by two.
     pub(crate) fn encode(self) -> Option<u64> {
         match self {
             Self::Unheard => None,
