@@ -1,7 +1,7 @@
 //! Remembers whether a single node is *isolated*, which means that it has lost its own network.
 //!
-//! The node is *quiet* since its start, or the latest request of a client on another machine. When a remote instance is about to be taken from
-//! callers during such a quiet, it waits until `health::isolation` has found out why.
+//! The node is *quiet* since its start, or since the latest request of a client on another machine. When a remote instance
+//! is about to be taken from callers during such a quiet, it waits until `health::isolation` has found out why.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
