@@ -58,6 +58,8 @@ mod roster;
 mod run;
 #[path = "robustness/schedule.rs"]
 mod schedule;
+#[path = "robustness/slips.rs"]
+mod slips;
 #[path = "robustness/stage.rs"]
 mod stage;
 #[path = "robustness/starvation.rs"]

@@ -109,6 +109,13 @@ impl Machine {
         self.run(&format!("'{}' store go-on-alone disk/data", program.display()));
     }
 
+    /// Lets only this machine know some more host names. `lines` have the form of `/etc/hosts`.
+    #[allow(dead_code, reason = "only tests/robustness has members on machines")]
+    pub(crate) fn add_hosts(&self, lines: &str) {
+        fs::write(self.path("hosts"), lines).expect("a table of host names");
+        self.run("cat /etc/hosts >> hosts && mount -n --bind hosts /etc/hosts");
+    }
+
     /// Returns a path by which other processes reach the data folder. An open file there prevents a power cut.
     #[allow(dead_code, reason = "only tests/robustness has an operator")]
     pub(crate) fn data(&self) -> PathBuf {

@@ -406,9 +406,14 @@ pub(crate) fn settled(members: &[SocketAddr]) -> Duration {
 
 /// Writes conf/cluster.conf. A node that runs never sees a part of the file.
 pub(crate) fn name_members(server: &Server, addresses: &[SocketAddr]) {
+    write_members(server, addresses.iter().map(SocketAddr::to_string));
+}
+
+/// Like [`name_members`], for entries that may be host names.
+pub(crate) fn write_members(server: &Server, entries: impl Iterator<Item = String>) {
     let (new, conf) = (server.folder.path().join("members"), server.home().join("conf"));
     fs::create_dir_all(&conf).expect("a folder for the configuration");
-    fs::write(&new, addresses.iter().map(|address| format!("{address}\n")).collect::<String>()).expect("a file");
+    fs::write(&new, entries.map(|entry| entry + "\n").collect::<String>()).expect("a file");
     fs::rename(new, conf.join("cluster.conf")).expect("a file of members");
 }
 

@@ -93,6 +93,18 @@ pub(crate) enum Fault {
     GoOnAlone,
     /// An operator has waited until these members say that the cluster has settled.
     Settled(Group),
+    /// The node's list names only these members, although nobody wants the others to leave.
+    Miswrite(Group),
+    /// The node's list names the same machines in another way.
+    Respell(Spelling),
+}
+
+/// How a list names the machines.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Spelling {
+    Address,
+    ShortName,
+    FullName,
 }
 
 /// Some nodes, with one bit for each.

@@ -9,12 +9,12 @@ use fastrand::Rng;
 
 use crate::client::Client;
 use crate::episodes::MEMBERS;
-use crate::history::{Act, Answer, Complaint, End, Fault, Group, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS};
+use crate::history::{Act, Answer, Complaint, End, Fault, Group, History, MAX_DOWNTIME_MS, MEMBER_LOST_MS, Spelling};
 use crate::lan::{RemoteMachine, State};
 use crate::machine::Machine;
 use crate::roster::Roster;
 use crate::schedule::{Habit, Planned, REMOTE, Schedule};
-use crate::server::{Server, name_members, settled, tested_program};
+use crate::server::{Server, settled, tested_program, write_members};
 use crate::stage::{SERVICE, Seat, Stage};
 use crate::transports::{Failure, Http, PASSWORD, SHORT_PATIENCE, parse};
 use crate::wait::wait_for_ok;
@@ -43,6 +43,9 @@ struct Node {
     machine: Machine,
     clock_offset_s: i64,
     rng: Rng,
+    /// What its list names, and how.
+    listed: Group,
+    spelling: Spelling,
 }
 
 fn properties(schedule: &Schedule) -> String {
@@ -123,13 +126,27 @@ fn addresses(stage: &Stage<'_>, members: Group) -> Vec<SocketAddr> {
     members.nodes().map(|node| stage.at(node).http).collect()
 }
 
+/// Returns the host of a member as a list names it.
+fn host(member: SocketAddr, spelling: Spelling) -> String {
+    match spelling {
+        Spelling::Address => member.ip().to_string(),
+        Spelling::ShortName => format!("node-{}", member.port()),
+        Spelling::FullName => format!("node-{}.nacre.test", member.port()),
+    }
+}
+
 /// Starts the nodes, and returns the open port of the anchor.
 fn set_up(stage: &Stage<'_>, nodes: &mut [Node]) -> TcpListener {
     let count = nodes.len().min(MEMBERS);
     let nodes = &mut nodes[..count];
     let members = (count > 1).then(|| addresses(stage, Group::of(0..count)));
     for (number, node) in nodes.iter_mut().enumerate() {
-        members.iter().for_each(|members| name_members(&node.server, members));
+        if let Some(members) = &members {
+            let spellings = [Spelling::Address, Spelling::FullName, Spelling::ShortName];
+            let lines = members.iter().map(|member| spellings.map(|spelling| host(*member, spelling)).join(" ") + "\n");
+            node.machine.add_hosts(&lines.collect::<String>());
+            node.write_list(stage, Group::of(0..count));
+        }
         node.suffer(stage.at(number), Fault::Start);
     }
     if let Some(members) = members {
@@ -231,6 +248,8 @@ fn follow(stage: &Stage<'_>, nodes: &mut [Node]) {
     stage.wait(stage.schedule.calm_ms);
     let members = Roster::of(&stage.history.lock()).members(stage.now_ms());
     if nodes.len() > 1 {
+        // A member doesn't call the cluster settled while its own list is wrong.
+        members.nodes().for_each(|node| nodes[node].write_list(stage, members));
         settled(&addresses(stage, members));
     }
 }
@@ -244,7 +263,14 @@ impl Node {
         let address =
             if schedule.nodes == 1 { Ipv4Addr::UNSPECIFIED } else { firewall::add_member(server.address().port()) };
         machine.host_at(&mut server, address);
-        Self { server, machine, clock_offset_s: 0, rng: Rng::with_seed(schedule.seed) }
+        let rng = Rng::with_seed(schedule.seed);
+        Self { server, machine, clock_offset_s: 0, rng, listed: Group(0), spelling: Spelling::Address }
+    }
+
+    fn write_list(&mut self, stage: &Stage<'_>, members: Group) {
+        self.listed = members;
+        let entry = |member: SocketAddr| format!("{}:{}", host(member, self.spelling), member.port());
+        write_members(&self.server, addresses(stage, members).into_iter().map(entry));
     }
 
     fn suffer(&mut self, seat: Seat<'_>, fault: Fault) {
@@ -301,7 +327,11 @@ impl Node {
             }
             Fault::Unplug | Fault::Plug | Fault::PowerOff | Fault::PowerOn => silence(seat, fault),
             Fault::LinkDown | Fault::LinkUp | Fault::Reject | Fault::Admit => silence(seat, fault),
-            Fault::List(members) => name_members(&self.server, &addresses(stage, members)),
+            Fault::List(members) | Fault::Miswrite(members) => self.write_list(stage, members),
+            Fault::Respell(spelling) => {
+                self.spelling = spelling;
+                self.write_list(stage, self.listed);
+            }
             Fault::GoOnAlone => self.machine.go_on_alone(&tested_program()),
             Fault::Settled(members) => drop(settled(&addresses(stage, members))),
             Fault::Clock(step_s) => {

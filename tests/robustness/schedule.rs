@@ -5,10 +5,10 @@
 
 use fastrand::Rng;
 
-use crate::edits;
 use crate::episodes::{self, MEMBERS};
 use crate::history::{Durability, End, Fault, Kind, MAX_DOWNTIME_MS, Record, Transport};
 use crate::lan::MACHINES;
+use crate::{edits, slips};
 
 const FAULTS_MS: u64 = 60_000;
 /// The time to return that a Java client has by default.
@@ -155,11 +155,15 @@ impl Schedule {
         }
     }
 
-    /// Returns the schedule of three members. In every other seed, an operator edits their lists.
+    /// Returns the schedule of three members. In every other seed, their lists change.
     pub(crate) fn of_cluster(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed.rotate_left(32));
-        let is_edited = seed.is_multiple_of(2);
-        let faults = if is_edited { edits::faults(seed, &mut rng) } else { episodes::faults(seed, &mut rng) };
+        let is_edited = seed.is_multiple_of(4);
+        let faults = match seed % 4 {
+            0 => edits::faults(seed, &mut rng),
+            2 => slips::faults(seed / 4, &mut rng),
+            _ => episodes::faults(seed, &mut rng),
+        };
         // On a busy machine, 0.4.0 carries out requests that have waited through its pause.
         let is_unpaused = |node: &usize| !faults.iter().any(|one| one.node == *node && one.fault == Fault::Pause);
         let old_member = (0..MEMBERS).find(is_unpaused).filter(|_| seed % 4 == 3);
