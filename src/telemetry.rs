@@ -28,6 +28,7 @@ pub mod process;
 pub mod progress;
 mod reports;
 mod rolling;
+pub(crate) mod slow;
 pub(crate) mod targets;
 #[cfg(test)]
 mod tests;

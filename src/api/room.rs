@@ -23,6 +23,7 @@ use crate::model::command::Command;
 use crate::settings::OnFailure;
 pub(crate) use crate::store::budget::Survey;
 use crate::store::budget::{Bound, DiskBudget, Fullness, NO_COMPACTION, strain, with_advice};
+use crate::telemetry::slow;
 pub(super) use majority::{Disk, Disks};
 
 /// How long a publication waits in all for copies that only keep the folder small.
@@ -207,6 +208,11 @@ fn check_publication(app: &App, grows: bool) -> Result<()> {
 /// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited
 /// long enough for a small folder at `patient_until`.
 pub(super) async fn wait_for_room(app: &App, patient_until: Instant, grows: bool) -> Result<()> {
+    let reason = || "a compaction has to free space on the disk first".to_owned();
+    slow::watched(tokio::time::Instant::now(), until_room(app, patient_until, grows), reason).await
+}
+
+async fn until_room(app: &App, patient_until: Instant, grows: bool) -> Result<()> {
     let (budget, began) = (app.commit.budget(), Instant::now());
     let mut last_busy = began;
     loop {

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use super::{Status, stopping};
 use crate::error::Result;
 use crate::model::command::Outcome;
+use crate::telemetry::slow;
 
 thread_local! {
     static TAKES_PARCELS: Cell<bool> = const { Cell::new(false) };
@@ -57,6 +58,11 @@ impl Drop for Parcel {
 pub(super) fn deliver(mut answers: Vec<(Waiter, Result<Outcome>)>, status: &Status) {
     let now = Instant::now();
     answers.iter().for_each(|(waiter, _)| status.count_wait(now.duration_since(waiter.since)));
+    if let Some(longest) = answers.iter().map(|(waiter, _)| now.duration_since(waiter.since)).max()
+        && longest >= slow::LIMIT
+    {
+        slow::report(longest, "the store of this node was slow to write it or earlier ones, or the process was paused");
+    }
     // The first waiter is skipped in this search, because a single outcome is sent faster without a task.
     let runtime = answers.iter().skip(1).find_map(|(waiter, _)| waiter.runtime.clone());
     let id = runtime.as_ref().map(Handle::id);
