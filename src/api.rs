@@ -61,6 +61,7 @@ use crate::cluster::Quorum;
 use crate::error::Result;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
+use crate::telemetry::slow;
 
 /// Carries out the command of a request, by the rules that all use cases share.
 fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Output = Result<Outcome>> {
@@ -77,7 +78,9 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command:
     let mut changed = unrepeated::of(app, &command);
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
-            let outcome = age::until_old(app, admitted, Box::pin(group.run_by(command, admitted.author(app)))).await?;
+            let proposal = group.run_by(command, admitted.author(app));
+            let proposal = Box::pin(slow::watched(admitted.arrival(), proposal, || group.holdup()));
+            let outcome = age::until_old(app, admitted, proposal).await?;
             if let Some(forwarded) = admitted.forwarded() {
                 forwarded.note_agreement();
             }

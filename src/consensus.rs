@@ -26,7 +26,7 @@
 //! 4. Nothing else can replace the data of one group with those of another.
 //! 5. A node that its group has left behind serves no clients until a leader takes it back (see `dismissal`).
 //!
-//! The leader updates the voters of the group when the member list changes (see `voters`). Each node has a random
+//! The leader changes the voters of the group as their lists decide together (see `plan`). Each node has a random
 //! number that it keeps on disk. Raft identifies nodes by this number, so their addresses may change. A node that has
 //! lost its disk gets a new number and joins as a new node. A node that starts from an older copy of its disk keeps its
 //! number, and the leader sends it the missing entries again (openraft's feature `loosen-follower-log-revert`).
@@ -35,7 +35,9 @@
 
 mod alone;
 mod async_raft_log;
+mod diagnosis;
 mod dismissal;
+mod dissent;
 mod election;
 mod entry;
 mod group;
@@ -45,7 +47,10 @@ mod message;
 mod network;
 mod options;
 mod outcomes;
+mod plan;
+mod progress;
 mod propose;
+mod round;
 mod scope;
 mod snapshot;
 mod state_machine;
@@ -75,6 +80,7 @@ use crate::os::task::{erased, spawn_blocking};
 use crate::registry::Registry;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{self, RaftLog};
+use crate::telemetry::slow;
 pub use alone::go_on_alone;
 use async_raft_log::AsyncRaftLog;
 pub(crate) use dismissal::DISMISSED;
@@ -86,6 +92,7 @@ use network::Network;
 pub use network::Transport;
 pub use options::Options;
 use options::raft_config;
+use progress::Progress;
 pub use propose::Proposals;
 use state_machine::StateMachine;
 pub(crate) use state_machine::lacks_agreed_data;
@@ -161,11 +168,9 @@ struct Inner {
     is_removed: AtomicBool,
     /// Whether the node had a Raft log when it started.
     had_group: bool,
-    caught_up: AtomicBool,
-    serves_anyway: AtomicBool,
-    /// Whether this node has started without data of a Raft group, although another member has some. Without these
-    /// data, its lists of persistent instances would be short.
-    lacks_data: AtomicBool,
+    progress: parking_lot::RwLock<Progress>,
+    /// How this node's list differs from what the voters have decided.
+    dissent: Mutex<Option<dissent::Dissent>>,
     /// Whether this node is about to stop, see [`Consensus::step_aside`].
     is_leaving: AtomicBool,
     stopped: AtomicBool,
@@ -275,9 +280,8 @@ impl Consensus {
             behind: AtomicU64::new(0),
             rejected: Mutex::default(),
             may_be_succeeded: AtomicBool::new(true),
-            caught_up: AtomicBool::new(false),
-            serves_anyway: AtomicBool::new(false),
-            lacks_data: AtomicBool::new(false),
+            progress: Progress::Waiting.into(),
+            dissent: Mutex::default(),
             is_leaving: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake: Notify::new(),
@@ -300,12 +304,6 @@ impl Consensus {
         scope::is_agreed(&self.inner.base.registry, command)
     }
 
-    /// Returns whether this node has caught up with the Raft group since its start. Before that it may have outdated
-    /// data and should not serve clients (`spec/persistent.md` 7).
-    pub fn has_caught_up(&self) -> bool {
-        self.inner.caught_up.load(Ordering::Acquire)
-    }
-
     /// Returns the index of the last log entry that this node has applied. Returns `None` if there is none, or while
     /// the Raft instance is being replaced.
     pub fn applied_index(&self) -> Option<u64> {
@@ -316,21 +314,8 @@ impl Consensus {
 
     /// Returns the reason why this node can't serve clients yet, or `None` if it can.
     pub fn obstacle(&self) -> Option<&'static str> {
-        let may_be_behind =
-            self.inner.serves_anyway.load(Ordering::Acquire) && !self.inner.lacks_data.load(Ordering::Acquire);
-        let serves = self.has_caught_up() || may_be_behind;
+        let serves = matches!(*self.inner.progress.read(), Progress::ServesAnyway | Progress::CaughtUp);
         self.is_dismissed().then_some(DISMISSED).or((!serves).then_some(NO_LEADER))
-    }
-
-    /// Allows the node to serve clients although it hasn't caught up with the Raft group. They may see outdated data.
-    /// Call this when clients have waited long enough. A node without any data of the group still has to wait for them.
-    pub fn serve_anyway(&self) {
-        let is_first = !self.inner.serves_anyway.swap(true, Ordering::AcqRel);
-        if is_first && !self.has_caught_up() {
-            tracing::warn!(
-                "this node hasn't caught up with its Raft group; clients may see outdated data, or have to wait"
-            );
-        }
     }
 
     /// Call this after every change of the list of cluster members. The Raft group is then adapted to the list at once,
@@ -455,6 +440,7 @@ impl Consensus {
                 let patience = Duration::from_millis(inner.options.snapshot_timeout_ms);
                 inner.base.raft_log.snapshots().answer(&raft, piece, patience).await
             }
+            request @ Request::Propose(_) => slow::watched(Instant::now(), self.lead(request), || self.holdup()).await,
             request => self.lead(request).await,
         }
     }

@@ -169,6 +169,11 @@ impl Admitted {
         self.read_at
     }
 
+    /// Returns when the request was read. A task of the node has no request, so it counts from now.
+    pub(super) fn arrival(&self) -> tokio::time::Instant {
+        self.read_at.map_or_else(tokio::time::Instant::now, Into::into)
+    }
+
     /// Returns the author of a change that the caller asks for now.
     pub(super) fn author(&self, app: &App) -> Author {
         // Only an entry of the Raft log needs a time, because the members apply it at different ones.

@@ -28,7 +28,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 11] = [
+const TROUBLES: [(&str, u64, &str, Condition); 12] = [
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -36,6 +36,9 @@ const TROUBLES: [(&str, u64, &str, Condition); 11] = [
         (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())
     }),
     ("member", 10, "all members answer again", down),
+    ("list", 20, "the member list is no longer outvoted", |app| {
+        Some(of_node(app, &app.consensus.as_ref()?.dissent()?))
+    }),
     ("clock", 1, "the clock is right again", wrong_clock),
     ("isolated", 0, "the node no longer seems to be isolated", |app| {
         let text = "no other machine answers, so the node keeps their silent instances";

@@ -17,6 +17,7 @@ use crate::cluster::links::{Link, Pulse};
 use crate::commit::{compare_clocks, date_ms};
 use crate::consensus::Consensus;
 use crate::model::journal::{Action, Entry, Kind, Subject};
+use crate::model::member::Member;
 use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use judge::{Judge, Signs};
@@ -154,6 +155,13 @@ fn signs(app: &App) -> Signs {
         let links = &app.cluster.as_ref()?.peers().links;
         links.get(&address).map(|link| if links.detour(&address).is_some() { Link::Absent } else { link })
     };
+    let counted = app.members.counted();
+    let is_separate = counted.is_empty();
+    let links = if is_separate {
+        links_to_other_cluster(app)
+    } else {
+        counted.iter().map(|member| link(member.address())).collect()
+    };
     Signs {
         own: app.members.own().address(),
         failure: app.commit.status().failure(),
@@ -161,6 +169,22 @@ fn signs(app: &App) -> Signs {
         turns: app.commit.status().turns(),
         applied: app.consensus.as_ref().map(|group| group.applied_index().unwrap_or_default()),
         is_dismissed: app.consensus.as_ref().is_some_and(Consensus::is_dismissed),
-        links: app.members.counted().iter().map(|member| link(member.address())).collect(),
+        links,
+        is_separate,
     }
+}
+
+/// Returns the links to the listed nodes if most of them belong to another cluster, or have not been tried yet. Only the
+/// list of the start counts, so that no edit takes a running node from its clients.
+fn links_to_other_cluster(app: &App) -> Vec<Option<Link>> {
+    let Some(cluster) = &app.cluster else { return Vec::new() };
+    let own = app.members.own().address();
+    let mut links = Vec::new();
+    for address in app.members.listed().iter().map(Member::address).filter(|address| *address != own) {
+        let link = cluster.peers().links.get(&address);
+        let may_be_foreign = matches!(link, None | Some(Link::Foreign { has_cluster: true, .. }));
+        links.push(if may_be_foreign && app.members.was_listed_at_start(&address) { link } else { Some(Link::Absent) });
+    }
+    let foreign = links.iter().filter(|link| **link != Some(Link::Absent)).count();
+    if foreign * 2 > links.len() + 1 { links } else { Vec::new() }
 }

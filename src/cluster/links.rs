@@ -62,6 +62,8 @@ pub(crate) enum Link {
     /// The node at its address is not of this cluster.
     Foreign {
         is_ready: bool,
+        /// Whether it belongs to another one. A new node that still waits for its list doesn't.
+        has_cluster: bool,
     },
     /// It doesn't answer. It may be cut off or dead.
     Silent,

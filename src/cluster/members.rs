@@ -5,6 +5,7 @@
 //! module reads no clock. Callers pass the time, so that tests and simulations can choose it.
 
 mod roster;
+mod spelling;
 #[cfg(test)]
 mod tests;
 
@@ -21,7 +22,7 @@ use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
 use crate::model::member::{Extend, FORMAT_LEVEL, Member, State};
 use crate::wire::member::state_word;
-use roster::Roster;
+use roster::{Contact, Roster};
 
 /// When a member fails, many requests often fail at the same moment. All failures within this time count as one.
 const FAILURE_MS: u64 = 500;
@@ -47,6 +48,8 @@ struct List {
     own: Member,
     own_host: Arc<Host>,
     roster: Roster,
+    /// The addresses that were listed at the start.
+    first: BTreeSet<String>,
     /// The peers by address.
     others: BTreeMap<String, Entry>,
     /// The stored format levels of those that had joined before the start, until they have an entry.
@@ -64,6 +67,8 @@ struct Entry {
     /// Counts the signs of life of the member: its own reports, and its answers to the reports of this node.
     heard: u64,
     host: Arc<Host>,
+    /// The spelling and the host by which this node reaches the member, if the list doesn't have the member's own.
+    way: Option<(String, Arc<Host>)>,
     /// The format level that counts until the member reports itself.
     assumed_level: Level,
     /// Whether the member has had a vote. One of two members gives its vote up while it is stopped.
@@ -74,7 +79,20 @@ impl Entry {
     fn new(mut member: Member, is_known: bool) -> Self {
         member.state = State::Down;
         let host = Host::new(&member.ip);
-        Self { member, is_known, failed_ms: 0, heard: 0, host, assumed_level: format::BASE, has_joined: false }
+        Self {
+            member,
+            is_known,
+            failed_ms: 0,
+            heard: 0,
+            host,
+            way: None,
+            assumed_level: format::BASE,
+            has_joined: false,
+        }
+    }
+
+    fn is_at(&self, ip: IpAddr) -> bool {
+        self.host.is_at(ip) || self.way.as_ref().is_some_and(|(_, host)| host.is_at(ip))
     }
 
     fn format_level(&self) -> Level {
@@ -95,13 +113,14 @@ impl Members {
     /// Creates the list of this node and `others`, whose state is still unknown. A member is DOWN after more than
     /// `max_failures` failed requests in a row.
     pub fn new(mut own: Member, others: impl IntoIterator<Item = Member>, max_failures: u32) -> Self {
-        let roster = Roster { listed: others.into_iter().collect(), ..Roster::default() };
-        own.extend.nacre = roster.nodes().any(|other| other.address() != own.address()).then_some(PROTOCOL);
+        let roster = Roster::new(own.address(), others.into_iter().collect());
+        let first: BTreeSet<String> = roster.spellings().collect();
+        own.extend.nacre = first.iter().any(|other| *other != own.address()).then_some(PROTOCOL);
         if own.is_nacre() {
             own.extend.others.push((FORMAT_LEVEL.to_owned(), format::KNOWN.to_string()));
         }
         let own_host = Host::new(&own.ip);
-        let mut list = List { own, own_host, roster, others: BTreeMap::new(), stored_levels: BTreeMap::new() };
+        let mut list = List { own, own_host, roster, first, others: BTreeMap::new(), stored_levels: BTreeMap::new() };
         list.follow_roster(false);
         list.drop_aliases();
         Self {
@@ -156,16 +175,32 @@ impl Members {
         list.roster.lists(&list.own.address())
     }
 
+    /// Whether the source of the list names nobody at present, so that an earlier list is in effect.
+    pub(crate) fn has_empty_list(&self) -> bool {
+        self.list.read().roster.is_blank
+    }
+
+    /// Notes that the source of the list names nobody, until the next list.
+    pub(crate) fn note_empty_list(&self) {
+        self.list.write().roster.is_blank = true;
+    }
+
+    /// Whether the list had `address` at the start of this node.
+    pub(crate) fn was_listed_at_start(&self, address: &str) -> bool {
+        self.list.read().first.contains(address)
+    }
+
     /// Returns the peers that count for a majority. Once there is a Raft group, those are its voters and the Nacos nodes.
     pub(crate) fn counted(&self) -> Vec<Member> {
-        let List { roster: Roster { voters, .. }, others, .. } = &*self.list.read();
-        let counts = |member: &Member| voters.is_empty() || member.is_nacos() || voters.contains(&member.address());
+        let List { roster, others, .. } = &*self.list.read();
+        let counts = |member: &Member| roster.voters.is_empty() || member.is_nacos() || roster.votes(&member.address());
         others.values().map(|entry| &entry.member).filter(|member| counts(member)).cloned().collect()
     }
 
     /// Returns the addresses of the voters. There are none while this node has no group whose addresses count.
     pub(crate) fn voters(&self) -> BTreeSet<String> {
-        self.list.read().roster.voters.clone()
+        let roster = &self.list.read().roster;
+        roster.voters.iter().map(|voter| roster.resolve(voter).to_owned()).collect()
     }
 
     /// Makes the voters of the Raft group members, whether or not they are listed.
@@ -177,12 +212,9 @@ impl Members {
             // The leader has only let a new voter join because it knows the level in use.
             let level = if list.roster.voters.is_empty() { format::BASE } else { list.level_in_use() };
             list.roster.voters = voters;
-            if let Some(refused) = list.roster.refused.take() {
-                list.roster.ask(refused, &list.own.address());
-            }
             list.follow_roster(true);
             for (address, entry) in list.others.iter_mut().filter(|(_, entry)| !entry.has_joined) {
-                if list.roster.voters.contains(address) {
+                if list.roster.votes(address) {
                     entry.has_joined = true;
                     entry.assumed_level = level;
                 }
@@ -202,9 +234,10 @@ impl Members {
 
     /// Returns why the latest list is not in effect.
     pub(crate) fn refusal(&self) -> Option<String> {
-        let Roster { refused, voters, .. } = &self.list.read().roster;
-        refused.as_ref()?;
-        let voters = voters.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        if !self.list.read().roster.is_refusing() {
+            return None;
+        }
+        let voters = Vec::from_iter(self.voters()).join(", ");
         Some(format!(
             "the new list names none of the members that have the data ({voters}); keep one of them until the new nodes \
              have joined"
@@ -292,17 +325,18 @@ impl Members {
     /// Returns true if a member has the IP address `ip`. Host names are not looked up for this.
     pub fn is_from_member(&self, ip: IpAddr) -> bool {
         let list = self.list.read();
-        list.own_host.is_at(ip) || list.others.values().any(|entry| entry.host.is_at(ip))
+        list.own_host.is_at(ip) || list.others.values().any(|entry| entry.is_at(ip))
     }
 
     /// Returns true if the member at `address` has the IP address `ip`. Its host name is not looked up for this.
     pub fn is_from(&self, address: &str, ip: IpAddr) -> bool {
-        self.host(address).is_some_and(|host| host.is_at(ip))
+        self.list.read().others.get(address).is_some_and(|entry| entry.is_at(ip))
     }
 
     /// Returns the host name and the known IP addresses of the peer at `address`, or `None` if there is no such peer.
     pub fn host(&self, address: &str) -> Option<Arc<Host>> {
-        self.list.read().others.get(address).map(|entry| entry.host.clone())
+        let list = self.list.read();
+        list.others.get(address).map(|entry| entry.way.as_ref().map_or(&entry.host, |(_, host)| host).clone())
     }
 
     /// Sets this node's description of the Raft group, which it regularly sends to the other members. `meta` is compact
@@ -380,16 +414,16 @@ impl Members {
     /// contain them. A list without any of these voters only takes effect once one of its entries votes.
     pub fn replace(&self, members: impl IntoIterator<Item = Member>) {
         self.change(|list| {
-            list.roster.ask(members.into_iter().collect(), &list.own.address());
+            list.roster.is_blank = false;
+            list.roster.ask(members.into_iter().collect());
             list.follow_roster(true);
         });
     }
 
-    /// Removes the members at `addresses` from the list. This node never leaves its own list.
+    /// Removes the members at `addresses` from the list. This node and the voters stay members, as with a new list.
     pub fn remove(&self, addresses: &[String]) {
         self.change(|list| {
-            let own = list.own.address();
-            list.roster.listed.retain(|member| member.address() == own || !addresses.contains(&member.address()));
+            list.roster.remove(addresses);
             list.follow_roster(true);
         });
     }
@@ -443,12 +477,19 @@ impl Entry {
 impl List {
     /// Gives each node of the roster an entry, and drops the others. `is_known` is the value for new entries.
     fn follow_roster(&mut self, is_known: bool) {
+        self.roster.review();
         let mut before = std::mem::take(&mut self.others);
-        for member in self.roster.nodes().filter(|member| member.address() != self.own.address()) {
-            let address = member.address();
-            let known = before.remove(&address);
-            let entry = self.others.entry(address.clone());
-            let entry = entry.or_insert_with(|| known.unwrap_or_else(|| Entry::new(member, is_known)));
+        let mut contacts = self.roster.contacts();
+        contacts.remove(&self.own.address());
+        for (address, Contact { member, host }) in contacts {
+            let is_as_named = host == member.ip;
+            let known = before.remove(&address).unwrap_or_else(|| Entry::new(member, is_known));
+            let entry = self.others.entry(address.clone()).or_insert(known);
+            if is_as_named {
+                entry.way = None;
+            } else if entry.way.as_ref().is_none_or(|(spelling, _)| *spelling != host) {
+                entry.way = Some((host.clone(), Host::new(&host)));
+            }
             if let Some(level) = self.stored_levels.remove(&address) {
                 entry.has_joined = true;
                 entry.assumed_level = level;

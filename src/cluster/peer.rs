@@ -196,10 +196,10 @@ impl Peers {
         let host = self.members.host(pool.address()).unwrap_or_else(|| host_of(pool.address()));
         let way = Way { host, tls: self.tls.read().clone() };
         let answer = pool.send(&way, outgoing, retry).await?;
-        if answer.headers.contains_key(identity::HEADER) {
+        if let Some(status) = identity::rebuff_status(answer.status, &answer.headers) {
             // The member may have a new address by now.
             way.host.begin_look_up();
-            return Err(Failure::Status(answer.status, answer.text()));
+            return Err(Failure::Status(status, answer.text()));
         }
         outgoing::unpack(answer, max_bytes).await
     }

@@ -40,21 +40,19 @@ impl Inner {
             _ => group.get_node(&metrics.id).is_none(),
         };
         // A node that is stopping or has just started may only lack its vote because it has stepped aside.
-        let counts = self.caught_up.load(Ordering::Acquire) && !self.is_leaving.load(Ordering::Acquire);
+        let counts = self.has_caught_up() && !self.is_leaving.load(Ordering::Acquire);
         self.is_removed.store(is_removed && counts, Ordering::Release);
     }
 
-    /// Learns from the members that follow a leader, while this node hears none. It talks to their peers too,
-    /// because the leader may be missing from its own list.
+    /// Learns from the members that follow a leader, while this node hears none.
     pub(super) async fn learn_from(&self, others: &BTreeMap<String, GroupStatus>) {
         let own = self.group_status().await;
-        let led = others.values().filter(|other| other.is_led && other.lineage == own.lineage && other.last.is_some());
-        let (friends, strangers): (Vec<_>, Vec<_>) = led.partition(|other| other.talks_to(&self.base.network.own));
-        if own.last.is_some() && !strangers.is_empty() && !self.is_succeeded(&own.lineage) {
+        let mut led = others.values().filter(|one| one.is_led && one.lineage == own.lineage && one.last.is_some());
+        // The peers need a moment to notice that a voter has started with another spelling of its address.
+        let may_find_out = |other: &GroupStatus| other.voters.contains(&own.id) && !self.has_no_leader_for_long();
+        let is_left_out = led.any(|other| !other.talks_to(&self.base.network.own) && !may_find_out(other));
+        if own.last.is_some() && is_left_out && !self.is_succeeded(&own.lineage) {
             self.set_dismissal(Some(own.lineage)).await;
-        }
-        if !friends.is_empty() {
-            self.members.set_guests(friends.into_iter().flat_map(|friend| friend.peers.clone()).collect());
         }
     }
 

@@ -188,7 +188,7 @@ impl Inner {
             return false;
         }
         let last = self.running.read().await.log.last();
-        let mut may_be_outdated = !self.caught_up.load(Ordering::Acquire);
+        let mut may_be_outdated = !self.has_caught_up();
         let would_vote = |other: &GroupStatus| {
             may_be_outdated |= other.may_be_outdated;
             !other.is_led && other.last <= last

@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 
 use super::async_raft_log::AsyncRaftLog;
 use super::log::{Beginning, ID, json, record};
-use super::message::{GroupStatus, Request, Response};
+use super::message::GroupStatus;
+use super::progress::Progress;
 use super::state_machine;
 use super::types::{Config, Entry, Fault, Id, Position, Raft};
 use super::{GROUP, Inner};
@@ -77,7 +78,7 @@ fn random() -> Result<u64> {
 /// Returns the Raft group that this node has to join, or `None` if it can stay in its own. The node has to join another
 /// group if an operator has replaced its own group with a new one. A node without any log entries joins the group of
 /// the other members.
-fn successor(own: &GroupStatus, others: &BTreeMap<String, GroupStatus>) -> Option<Lineage> {
+pub(super) fn successor(own: &GroupStatus, others: &BTreeMap<String, GroupStatus>) -> Option<Lineage> {
     let held = if own.last.is_some() { own.lineage.clone() } else { Lineage::default() };
     let groups = others.values().filter(|other| other.last.is_some()).map(|other| &other.lineage);
     let latest = groups.filter(|group| group.succeeds(&held)).max()?;
@@ -116,6 +117,7 @@ impl Inner {
         let is_led = self.is_led(&metrics).await;
         GroupStatus {
             id: self.base.id,
+            address: Some(self.base.network.own.to_string()),
             lineage,
             last,
             voters: metrics.membership_config.voter_ids().collect(),
@@ -123,10 +125,12 @@ impl Inner {
             // with log entries is in a group already, so it doesn't have to count its rows.
             rows: if last.is_some() { 0 } else { self.base.registry.agreed_rows().len() as u64 },
             members: self.listed(),
+            omits_itself: !self.members.lists_itself(),
+            has_empty_list: self.members.has_empty_list(),
             peers: self.members.all().iter().filter(|one| !one.is_nacos()).map(Member::address).collect(),
             lacks_instances: self.members.lacks_instances.load(Ordering::Acquire),
             is_led,
-            may_be_outdated: !self.caught_up.load(Ordering::Acquire),
+            may_be_outdated: !self.has_caught_up(),
             cannot_store: !self.can_store(),
             is_leaving: self.is_leaving.load(Ordering::Acquire),
         }
@@ -139,43 +143,15 @@ impl Inner {
         all.iter().filter(|member| !member.is_nacos()).map(|member| member.address()).collect()
     }
 
-    /// Asks all other nacre nodes which Raft group they belong to. Returns the answers by address.
-    pub(super) async fn ask_all(&self) -> BTreeMap<String, GroupStatus> {
-        let network = self.running.read().await.network.clone();
-        let mut asking = tokio::task::JoinSet::new();
-        // A Nacos node must only get requests that it knows. A node that refuses this one reports nothing about itself.
-        let voters = self.members.voters();
-        let is_asked = |peer: &&Member| {
-            !peer.is_nacos() && (peer.is_nacre() || peer.failures > 0 || voters.contains(&peer.address()))
-        };
-        for address in self.members.others().iter().filter(is_asked).map(Member::address) {
-            let network = network.clone();
-            asking.spawn(async move {
-                let answer = network.ask(&address, None, Request::GroupStatus, ASK_LIMIT).await;
-                (address, answer)
-            });
-        }
-        let mut statuses = BTreeMap::new();
-        while let Some(asked) = asking.join_next().await {
-            let Ok((address, answer)) = asked else { continue };
-            let group_status =
-                if let Ok(Response::GroupStatus(group_status)) = answer { Some(group_status) } else { None };
-            network.note(&address, group_status.as_ref().map(|group_status| group_status.id));
-            statuses.extend(group_status.map(|group_status| (address, group_status)));
-        }
-        statuses
-    }
-
     /// Joins another Raft group if an operator has replaced the group of this node. If there is no group yet, this node
     /// may found the first one. `others` contains the states of the other nodes, by address. Returns `false` if nothing
     /// had to be done.
     pub(super) async fn find_group(&self, others: &BTreeMap<String, GroupStatus>) -> bool {
         let own = self.group_status().await;
-        // A node that serves clients already must not stop that when the first group is founded. And without a disk, a
-        // node begins anew after each restart, so it would often have to wait.
-        let may_wait = !self.serves_anyway.load(Ordering::Acquire) && self.options.durability != Durability::Off;
+        // Without a disk, a node begins anew after each restart, so it would often have to wait.
+        let may_wait = self.options.durability != Durability::Off;
         if may_wait && own.last.is_none() && others.values().any(|other| other.last.is_some()) {
-            self.lacks_data.store(true, Ordering::Release);
+            self.stop_waiting(Progress::LacksData);
         }
         if let Some(lineage) = successor(&own, others) {
             return self.follow_successor(&own, lineage, others).await;
@@ -228,8 +204,6 @@ impl Inner {
                 "an operator has let another member go on alone while this node was away; this node joins the new group \
                  and gives up changes that only the old group has"
             );
-            // Without its log this node knows no voters, and it must go on talking to the new group.
-            self.members.set_guests(others.keys().cloned().collect());
         }
         self.restart_log(own, lineage, None).await;
         true

@@ -1,88 +1,137 @@
-//! Keeps the Raft group working, and adapts its voters to the list of cluster members. A task does the following at
-//! regular intervals:
+//! Keeps the Raft group working, and adapts it to the lists of its members. A task takes these steps at regular intervals:
 //!
-//! - It finds the Raft group that this node belongs to.
-//! - If this node is the leader, it changes the [voters](super::voters) of the group to match the list of cluster members.
-//! - It replaces the running instance of openraft after a failure.
+//! 1. It replaces the running instance of openraft after a failure.
+//! 2. Unless it is a follower that misses nothing, it asks the other nodes for their status (`round`).
+//! 3. It finds the Raft group that this node belongs to (`group`), and whether that has gone on without it (`dismissal`).
+//! 4. It makes a `plan` from the answers. The leader then changes the `voters`.
+//! 5. It catches up with the leader, once after the start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::group::{ASK_LIMIT, has_vote};
-use super::message::{GroupStatus, Request};
+use tokio::time::Instant;
+
+use super::group::successor;
+use super::plan::{Findings, plan};
+use super::progress::Progress;
+use super::round::Round;
 use super::types::{Id, Metrics};
 use super::{Consensus, GROUP, Inner};
-use crate::cluster::message::Failure;
 use crate::model::member::Member;
 use crate::store::Durability;
 
+/// The log target of the modules that take the steps.
+pub(super) const TARGET: &str = module_path!();
 /// Time limit for one attempt to apply everything that the leader has committed.
 const CATCH_UP: Duration = Duration::from_secs(2);
+/// A voter has to be outvoted for this long, because lists are short while a script writes them.
+const REMOVAL_WAIT: Duration = Duration::from_secs(10);
+
+/// What the task remembers from one look to the next.
+struct Upkeep {
+    consensus: Consensus,
+    /// The leader that the log has named last. It is `None` before the first look.
+    led_by: Option<Option<Id>>,
+    /// Whether the log has said why there is no leader.
+    has_told_why: bool,
+    /// Since when this node has found each voter outvoted, as the leader and without a break.
+    outvoted_since: BTreeMap<Id, Instant>,
+    /// The addresses that at least half of the lists named at the last look. They are asked even if they are no members.
+    named: BTreeSet<String>,
+}
 
 /// Maintains the Raft group until the node stops.
 pub(super) async fn run(consensus: Consensus) {
     let inner = consensus.inner.clone();
-    let (mut led_by, mut told_why) = (None, false);
+    let mut upkeep = Upkeep {
+        consensus,
+        led_by: None,
+        has_told_why: false,
+        outvoted_since: BTreeMap::new(),
+        named: BTreeSet::new(),
+    };
     loop {
-        let mut pause = Duration::from_millis(inner.options.membership_check_ms);
-        if !consensus.has_caught_up() && inner.metrics().await.current_leader.is_some() {
-            // This node still lacks data of its Raft group, and clients may have to wait until it has them. So check
-            // more often.
-            pause /= 10;
-        }
-        // Sleep for the time `pause`. Other parts of the node can wake this task earlier.
-        let _ = tokio::time::timeout(pause, inner.wake.notified()).await;
+        inner.wait_for_next_look().await;
         if inner.stopped.load(Ordering::Acquire) {
             return;
         }
-        if inner.condition.has_diverged.load(Ordering::Relaxed) {
-            inner.rejoin().await;
+        if !inner.repair_raft().await {
+            upkeep.look().await;
         }
-        let fault = inner.running.read().await.fault();
-        if let Some(fault) = fault {
-            tracing::error!(fault, "Raft has failed on this node; restarting it");
-            inner.renew_instance().await;
-            continue;
-        }
+    }
+}
+
+impl Upkeep {
+    async fn look(&mut self) {
+        let inner = self.consensus.inner.clone();
         let metrics = inner.metrics().await;
-        if led_by != Some(metrics.current_leader) {
-            led_by = Some(metrics.current_leader);
+        if self.led_by.replace(metrics.current_leader) != Some(metrics.current_leader) {
             log_leader(&metrics);
         }
-        let leads = metrics.current_leader == Some(metrics.id);
         if metrics.current_leader.is_some() {
             inner.end_dismissal().await;
         }
-        // A follower also asks while its requests to a peer fail. That peer may have gone on alone, unknown to the leader.
-        let misses_peer = consensus.has_caught_up() && inner.members.counted().iter().any(|peer| peer.failures > 0);
-        if leads || metrics.current_leader.is_none() || misses_peer || inner.may_be_succeeded.load(Ordering::Acquire) {
-            let others = inner.ask_all().await;
-            if inner.find_group(&others).await {
-                continue;
+        let round = if inner.has_to_ask(&metrics) { Some(inner.ask_all(&self.named).await) } else { None };
+        self.follow_plan(round.as_ref().unwrap_or(&Round::default())).await;
+        if let Some(round) = round {
+            if inner.find_group(&round.others).await {
+                return;
             }
-            if inner.metrics().await.current_leader.is_none() {
-                inner.learn_from(&others).await;
-            }
-            let is_lost = inner.has_no_leader_for_long() && !consensus.is_dismissed();
-            if is_lost && !told_why {
-                inner.log_missing_members(&others).await;
-            }
-            told_why = is_lost;
-            if leads && inner.leads(&inner.metrics().await) {
-                inner.update_voters(&others).await;
-            }
+            self.look_for_leader(&round).await;
         }
-        // A follower needs no guests once its own log names both the leader and itself.
-        let has = |id: Id| metrics.membership_config.membership().get_node(&id).is_some();
-        if !leads && metrics.current_leader.is_some_and(has) && has(metrics.id) {
-            inner.members.set_guests(BTreeSet::new());
-        }
-        if !consensus.has_caught_up() && consensus.catch_up(CATCH_UP).await {
+        if !inner.has_caught_up() && self.consensus.catch_up(CATCH_UP).await {
             inner.note_leader(Some(&inner.metrics().await));
-            inner.caught_up.store(true, Ordering::Release);
+            *inner.progress.write() = Progress::CaughtUp;
             tracing::info!(term = metrics.current_term, "this node has caught up with its Raft group");
         }
+    }
+
+    /// Makes a plan from the answers, and does this node's part of it.
+    async fn follow_plan(&mut self, round: &Round) {
+        let inner = &self.consensus.inner;
+        let metrics = inner.metrics().await;
+        let own = inner.group_status().await;
+        // A leader that is about to learn of its group's successor must change nothing.
+        let leads = inner.leads(&metrics) && successor(&own, &round.others).is_none();
+        let overdue = self.outvoted_since.iter().filter(|(_, since)| since.elapsed() >= REMOVAL_WAIT);
+        let found = Findings {
+            own: &own,
+            round,
+            group: metrics.membership_config.membership(),
+            leader: metrics.current_leader,
+            addresses: inner.admit(&metrics, &own, &round.others),
+            having_log: super::voters::having_log(&metrics),
+            overdue: overdue.map(|(id, _)| *id).collect(),
+        };
+        let plan = plan(&found);
+        if let Some(guests) = &plan.guests {
+            inner.members.set_guests(guests.clone());
+        }
+        if metrics.current_leader.is_some() {
+            inner.compare_list(&own, &plan.agreed);
+        }
+        self.outvoted_since.retain(|id, _| leads && plan.outvoted.contains(id));
+        self.named.clone_from(&plan.named);
+        if leads {
+            for id in &plan.outvoted {
+                self.outvoted_since.entry(*id).or_insert_with(Instant::now);
+            }
+            inner.update_voters(&found, &plan).await;
+        }
+    }
+
+    /// If this node hears no leader, finds out whether it is dismissed, or else logs why there is none.
+    async fn look_for_leader(&mut self, round: &Round) {
+        let inner = &self.consensus.inner;
+        if inner.metrics().await.current_leader.is_none() {
+            inner.learn_from(&round.others).await;
+        }
+        let is_lost = inner.has_no_leader_for_long() && !self.consensus.is_dismissed();
+        if is_lost && !self.has_told_why {
+            inner.log_missing_members(&round.others).await;
+        }
+        self.has_told_why = is_lost;
     }
 }
 
@@ -127,6 +176,36 @@ fn log_leader(metrics: &Metrics) {
 }
 
 impl Inner {
+    /// Sleeps until the next look is due, or another part of the node wakes this task.
+    async fn wait_for_next_look(&self) {
+        let mut pause = Duration::from_millis(self.options.membership_check_ms);
+        if !self.has_caught_up() && self.metrics().await.current_leader.is_some() {
+            // This node still lacks data of its Raft group, and clients may have to wait until it has them.
+            pause /= 10;
+        }
+        let _ = tokio::time::timeout(pause, self.wake.notified()).await;
+    }
+
+    /// Gives up a log that the leader contradicts, and restarts openraft if it has failed. Returns whether it has failed.
+    async fn repair_raft(&self) -> bool {
+        if self.condition.has_diverged.load(Ordering::Relaxed) {
+            self.rejoin().await;
+        }
+        let Some(fault) = self.running.read().await.fault() else { return false };
+        tracing::error!(fault, "Raft has failed on this node; restarting it");
+        self.renew_instance().await;
+        true
+    }
+
+    fn has_to_ask(&self, metrics: &Metrics) -> bool {
+        let follows = metrics.current_leader.is_some_and(|leader| leader != metrics.id);
+        // A peer to which requests fail may have gone on alone, unknown to the leader.
+        let misses_peer = || self.members.counted().iter().any(|peer| peer.failures > 0);
+        !follows
+            || self.may_be_succeeded.load(Ordering::Acquire)
+            || (self.has_caught_up() && (misses_peer() || !self.members.lists_the_voters()))
+    }
+
     /// Replaces the instance of openraft, as after a failure.
     pub(super) async fn renew_instance(&self) {
         let mut running = self.running.write().await;
@@ -134,71 +213,6 @@ impl Inner {
             running.end().await;
             self.restart_raft(&mut running).await;
         }
-    }
-
-    /// Returns the addresses of those cluster members that were asked for their state but didn't answer. `others`
-    /// contains the states of the members that answered, by address.
-    fn silent(&self, others: &BTreeMap<String, GroupStatus>) -> BTreeSet<String> {
-        let peers = self.members.others().into_iter().filter(|peer| !peer.is_nacos()).map(|peer| peer.address());
-        peers.filter(|address| !others.contains_key(address)).collect()
-    }
-
-    /// Logs why persistent data can't be changed and what an operator can do.
-    async fn log_missing_members(&self, others: &BTreeMap<String, GroupStatus>) {
-        let silent = self.silent(others);
-        let own = self.group_status().await;
-        let latest = others.values().chain([&own]).max_by_key(|one| one.last).unwrap_or(&own);
-        let answers = |id: &Id| others.values().chain([&own]).any(|one| one.id == *id && one.lineage == own.lineage);
-        if others.values().any(|other| other.is_led) {
-            tracing::warn!(
-                "this node waits for the leader of its Raft group, which doesn't list it yet or can't reach it"
-            );
-        } else if latest.voters.contains(&own.id) && latest.voters.iter().all(answers) {
-            tracing::warn!(
-                "persistent data can't be changed yet; all voters answer, but some still catch up or can't store"
-            );
-        } else if own.last.is_none() && others.values().any(|other| other.last.is_some()) {
-            tracing::error!(
-                ?silent,
-                "this node can't get the persistent data of its Raft group, because a majority of the group is missing. If it is \
-                 lost for good, run `nacre store go-on-alone` on a member that has the data"
-            );
-        } else if own.last.is_none() {
-            tracing::warn!(
-                ?silent,
-                "waiting to found the Raft group: all members must answer and have the same member list"
-            );
-        } else if !has_vote(&own, others) {
-            tracing::error!(
-                "this node can't change persistent data, because it has no vote in the Raft group. If the other members have \
-                 removed it from their lists, stop this node, or add it again"
-            );
-        } else if let Some((member, reason)) = self.find_refusal(&silent).await {
-            tracing::error!(
-                member,
-                reason,
-                "persistent data can't be changed, because another member refuses this node"
-            );
-        } else {
-            tracing::error!(
-                ?silent,
-                "persistent data can't be changed because a majority of the Raft group is missing. If it is lost for good, stop \
-                 this node and run `nacre store go-on-alone`"
-            );
-        }
-    }
-
-    /// Returns one of these members that refuses the messages of this node, and the reason that it gives. Members do
-    /// that when this node is not in their lists, or when its server identity is wrong.
-    async fn find_refusal(&self, members: &BTreeSet<String>) -> Option<(String, String)> {
-        let network = self.running.read().await.network.clone();
-        for member in members {
-            let answer = network.ask(member, None, Request::GroupStatus, ASK_LIMIT).await;
-            if let Err(Failure::Status(403, reason)) = answer {
-                return Some((member.clone(), reason));
-            }
-        }
-        None
     }
 
     /// Returns whether the node at the address `from` runs on a copy of another member's data folder. Both nodes then
@@ -213,6 +227,6 @@ impl Inner {
         let network = self.running.read().await.network.clone();
         let limit = Duration::from_millis(self.options.election_ms.0 / 2);
         let answer = network.ask(&node.addr, Some(id), super::Request::GroupStatus, limit).await;
-        matches!(answer, Ok(super::Response::GroupStatus(_)))
+        matches!(answer, Ok(super::Response::GroupStatus(status)) if status.address.as_deref() != Some(from))
     }
 }

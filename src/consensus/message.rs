@@ -88,9 +88,12 @@ pub(super) enum Response {
 }
 
 /// Information that a node gives other nodes about itself and its Raft group.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct GroupStatus {
     pub(super) id: Id,
+    /// The address that the node has chosen at its start. Releases before 0.7.0 send none.
+    #[serde(default)]
+    pub(super) address: Option<String>,
     /// Identifies the Raft group that the node belongs to.
     pub(super) lineage: Lineage,
     /// Position of the last entry in the node's Raft log. `None` means that the node has no data of a group yet.
@@ -101,8 +104,14 @@ pub(super) struct GroupStatus {
     /// yet, the first one starts with the data of the node that has the greatest number. A node that is in a group
     /// sends 0.
     pub(super) rows: u64,
-    /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members.
+    /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members, and its own.
     pub(super) members: Vec<String>,
+    /// Whether its list doesn't really name it.
+    #[serde(default)]
+    pub(super) omits_itself: bool,
+    /// Whether its list is empty at present, so that `members` are from an earlier one or from its log.
+    #[serde(default)]
+    pub(super) has_empty_list: bool,
     /// The addresses of all nacre nodes that it takes for members, also unlisted ones. Releases before 0.6.0 send none.
     #[serde(default)]
     pub(super) peers: Vec<String>,
@@ -124,6 +133,13 @@ pub(super) struct GroupStatus {
 }
 
 impl GroupStatus {
+    /// Returns the addresses that the node's list asks for, unless that is empty.
+    pub(super) fn ballot(&self) -> Option<BTreeSet<String>> {
+        let is_named = |member: &&String| !self.omits_itself || self.address.as_ref() != Some(member);
+        let named: BTreeSet<String> = self.members.iter().filter(is_named).cloned().collect();
+        if self.has_empty_list || named.is_empty() { None } else { Some(named) }
+    }
+
     /// Whether the node takes the one at `address` for a member.
     pub(super) fn talks_to(&self, address: &str) -> bool {
         self.members.iter().chain(&self.peers).any(|member| member == address)

@@ -110,6 +110,17 @@ impl Network {
         if !self.members.knows(to) {
             return Err(Failure::Refused);
         }
+        self.ask_anybody(to, id, request, limit).await
+    }
+
+    /// Like [`ask`](Self::ask), but `to` may be any spelling from a list.
+    pub(super) async fn ask_anybody(
+        &self,
+        to: &str,
+        id: Option<Id>,
+        request: Request,
+        limit: Duration,
+    ) -> Result<Response, Failure> {
         let (group, from, lineage) = (GROUP.to_owned(), self.own.to_string(), self.lineage.clone());
         let body = Envelope { group, from, id: self.id, to: id, lineage, request }.encode();
         let body = body.map_err(|error| Failure::Broken(error.message().to_owned()))?;

@@ -10,6 +10,7 @@ mod group;
 mod joining;
 mod kinds;
 mod levels;
+mod lists;
 mod partition;
 mod simulation;
 mod snapshots;

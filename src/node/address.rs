@@ -1,6 +1,6 @@
 //! Finds the address under which the other members know this node (`spec/configuration.md` 4).
 //!
-//! Members compare addresses as text, so this node must use exactly the text from the member list. It looks for itself
+//! The node takes the text of its entry in the member list for its address, and keeps it until its next start. It looks for itself
 //! among the listed members that have its own port. These rules are tried in order, and the first one that matches
 //! exactly one member decides:
 //!

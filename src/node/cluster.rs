@@ -36,6 +36,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<Members>> {
     lookup::ask_at_start(config).await?;
     let mut found = address::find(config, port).await;
+    let has_empty_list = config.members.is_empty();
     let mut stored = Vec::new();
     if !found.has_peers(config) && config.named_by != NamedBy::Nobody && config.store.durability != Durability::Off {
         (found, stored) = recall_members(config, port).await.unwrap_or((found, stored));
@@ -56,6 +57,9 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
     let members = Members::new(own, named.iter().chain(&stored).cloned(), config.cluster.max_failures);
     members.set_voters(stored.iter().map(Member::address).collect());
     members.replace(named);
+    if has_empty_list {
+        members.note_empty_list();
+    }
     Ok(Arc::new(members))
 }
 

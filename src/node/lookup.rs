@@ -7,15 +7,17 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
 use super::address_server::AddressServer;
-use super::watch;
+use super::{address, watch};
 use crate::cluster::members::Members;
 use crate::consensus::Consensus;
 use crate::error::{Error, Result};
 use crate::model::member::Member;
-use crate::os::task::spawn_blocking;
+use crate::os::task::{erased, spawn_blocking};
 use crate::settings::{self, Config, Lookup, NamedBy};
 
 /// The result of reading the list of cluster members, either from the file `cluster.conf` or from the address server
@@ -83,6 +85,8 @@ pub(super) struct MemberLookup {
     source: Option<Lookup>,
     members: Arc<Members>,
     group: Option<Consensus>,
+    /// The task that finds out which nodes the latest list names.
+    resolving: Mutex<JoinSet<()>>,
 }
 
 impl MemberLookup {
@@ -97,7 +101,14 @@ impl MemberLookup {
             Some(Lookup::AddressServer) => AddressServer::of(config).follow(config.members.clone()),
             None => mpsc::channel(1).1,
         };
-        Self { lists, latest: tokio::sync::watch::Sender::new(config.members.clone()), source, members, group }
+        Self {
+            lists,
+            latest: tokio::sync::watch::Sender::new(config.members.clone()),
+            source,
+            members,
+            group,
+            resolving: Mutex::default(),
+        }
     }
 
     /// Returns a last look at `cluster.conf`, because a script may edit the file and stop the node in the same moment.
@@ -172,6 +183,7 @@ impl MemberLookup {
         }
         if list.is_empty() {
             tracing::warn!(target: "nacre::cluster", "the members are unchanged, because {source} names no members now");
+            self.members.note_empty_list();
             return;
         }
         (config.members, config.named_by) = (list, source);
@@ -183,21 +195,44 @@ impl MemberLookup {
         let named: Vec<Member> = config.members.iter().map(member).collect();
         self.members.replace(named.clone());
         self.latest.send_replace(config.members.clone());
-        if let Some(refusal) = self.members.refusal() {
-            return tracing::warn!(target: "nacre::cluster", "the members are unchanged, because {refusal}");
-        }
-        if self.members.voters().is_empty() {
-            warn_if_unlisted(&self.members.own(), &named, &config.named_by);
-        } else if !self.members.lists_itself() {
-            let (own, list) = (self.members.own().address(), &config.named_by);
-            tracing::warn!(
-                target: "nacre::cluster",
-                "the address {own} of this node is not among the members in {list}, so it leaves the cluster if the others agree"
-            );
-        }
         if let Some(group) = &self.group {
             group.members_changed();
         }
-        log_members(&self.members);
+        let is_refused = self.members.refusal().is_some();
+        if !is_refused {
+            log_members(&self.members);
+        }
+        let mut resolving = self.resolving.lock();
+        // Dropping the task of the previous list ends it.
+        *resolving = JoinSet::new();
+        match self.group.clone() {
+            Some(group) if !self.members.voters().is_empty() => {
+                resolving.spawn(erased(resolve(config.clone(), self.members.clone(), group, is_refused)));
+            }
+            _ => warn_if_unlisted(&self.members.own(), &named, &config.named_by),
+        }
+    }
+}
+
+/// Finds out which nodes the list in `config` names, and only then logs whether it is refused or lacks this node.
+async fn resolve(config: Config, members: Arc<Members>, group: Consensus, was_refused: bool) {
+    let own = members.own();
+    if config.members.iter().all(|named| member(named).address() != own.address()) {
+        let found = address::find(&config, own.port).await;
+        members.set_own_entry(found.is_listed.then(|| found.own.address()));
+        group.resolve_list().await;
+    }
+    if let Some(refusal) = members.refusal() {
+        return tracing::warn!(target: "nacre::cluster", "the members are unchanged, because {refusal}");
+    }
+    if !members.lists_itself() {
+        let (own, list) = (own.address(), &config.named_by);
+        tracing::warn!(
+            target: "nacre::cluster",
+            "the address {own} of this node is not among the members in {list}, so it leaves the cluster if the others agree"
+        );
+    }
+    if was_refused {
+        log_members(&members);
     }
 }

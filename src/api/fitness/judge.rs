@@ -28,6 +28,8 @@ pub(crate) enum Trouble {
     Dismissed,
     Refused,
     Foreign,
+    /// This node is a cluster of its own, and was started to join another one.
+    Separate,
     CutOff,
     Unreached,
     Starting,
@@ -43,6 +45,10 @@ impl fmt::Display for Trouble {
             Self::Dismissed => DISMISSED,
             Self::Refused => "the other members refuse this one; check their member lists, DNS and the server identity",
             Self::Foreign => "most listed members are of another cluster than this data folder; check it, and DNS",
+            Self::Separate => {
+                "most listed nodes belong to another cluster; correct the list, or to join them, back this node up, stop it and \
+                 delete protocol/raft in its data directory"
+            }
             Self::CutOff => "most members don't answer this one",
             Self::Unreached => "the other members can't reach this one",
             Self::Starting => "this member is not in touch with the others yet",
@@ -74,6 +80,8 @@ pub(super) struct Signs {
     /// The link to each peer that counts, if it has been tried. A peer behind a detour counts as absent, because neither
     /// has data that this member misses.
     pub(super) links: Vec<Option<Link>>,
+    /// Whether no peer counts, so that the links are those to the listed nodes of another cluster.
+    pub(super) is_separate: bool,
 }
 
 impl Signs {
@@ -95,7 +103,7 @@ impl Signs {
             |link: &Link| *link == Link::Older || link.pulse().is_some_and(|pulse| pulse.reaches.contains(&self.own));
         let is_reached = links().any(reaches_us);
         if self.is_among_strangers() {
-            Some(Trouble::Foreign)
+            Some(if self.is_separate { Trouble::Separate } else { Trouble::Foreign })
         } else if !is_reached && links().any(|link| matches!(link, Link::Refuses { .. })) {
             Some(Trouble::Refused)
         } else if self
@@ -110,7 +118,7 @@ impl Signs {
     fn has_better(&self) -> bool {
         let is_fit = |link: &Link| {
             matches!(link, Link::Older | Link::Refuses { is_ready: true })
-                || (*link == Link::Foreign { is_ready: true } && self.is_among_strangers())
+                || (matches!(link, Link::Foreign { is_ready: true, .. }) && self.is_among_strangers())
                 || link.pulse().is_some_and(|pulse| pulse.trouble.is_none())
         };
         self.is_dismissed || self.links.iter().flatten().any(is_fit)
@@ -218,6 +226,7 @@ mod tests {
                 turns: second,
                 applied: Some(second),
                 is_dismissed: false,
+                is_separate: false,
                 links,
             };
             change(second, &mut signs);
@@ -231,8 +240,11 @@ mod tests {
         let cases = [
             ([Link::Absent, Link::Absent], None),
             ([Link::Silent, Link::Older], None),
-            ([Link::Absent, Link::Foreign { is_ready: true }], None),
-            ([true, false].map(|is_ready| Link::Foreign { is_ready }), Some((Trouble::Foreign, true))),
+            ([Link::Absent, Link::Foreign { is_ready: true, has_cluster: true }], None),
+            (
+                [true, false].map(|is_ready| Link::Foreign { is_ready, has_cluster: true }),
+                Some((Trouble::Foreign, true)),
+            ),
             ([refuses(true), peer(None, 0, "me")], None),
             ([Link::Silent, Link::Silent], Some((Trouble::CutOff, false))),
             ([refuses(false), refuses(false)], Some((Trouble::Refused, false))),

@@ -13,6 +13,10 @@ use crate::cluster::members::Members;
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("nacre-cluster");
 /// The HTTP status of a [`Rebuff::Foreign`].
 pub(crate) const FOREIGN: u16 = 409;
+/// This node's own status for a [`Rebuff::Foreign`] of a node that has no cluster. It is never sent.
+pub(super) const CLUSTERLESS: u16 = 421;
+/// The value of the [`HEADER`] of a node without an identity.
+const NONE: HeaderValue = HeaderValue::from_static("none");
 
 /// Why a node takes no request from another one.
 #[derive(Debug, PartialEq, Eq)]
@@ -27,7 +31,23 @@ pub(crate) enum Rebuff {
 
 /// Returns the value of the [`HEADER`] for this node.
 pub(crate) fn header(members: &Members) -> HeaderValue {
-    members.identity().map_or(HeaderValue::from_static("none"), HeaderValue::from)
+    members.identity().map_or(NONE, HeaderValue::from)
+}
+
+/// Returns the value of the [`HEADER`] in a rebuff, which doesn't give the identity away. 0.6.0 always sends `other`.
+pub(crate) fn rebuff_header(members: &Members) -> HeaderValue {
+    if members.identity().is_some() { HeaderValue::from_static("other") } else { NONE }
+}
+
+/// Returns the status under which this node passes on an answer, if that is a rebuff.
+pub(super) fn rebuff_status(status: u16, headers: &HeaderMap) -> Option<u16> {
+    let is_clusterless = *headers.get(HEADER)? == NONE && status == FOREIGN;
+    Some(if is_clusterless { CLUSTERLESS } else { status })
+}
+
+/// Whether a failure with this status shows that the other node is not of this cluster.
+pub(crate) fn is_of_stranger(status: u16) -> bool {
+    matches!(status, FOREIGN | CLUSTERLESS)
 }
 
 /// Decides about a request for `path`. Those of clients and of Nacos nodes always pass.

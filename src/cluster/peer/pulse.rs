@@ -11,7 +11,7 @@ use super::pool::Retry;
 use super::{Bounds, Outgoing, Peers};
 use crate::cluster::links::Link;
 use crate::cluster::message::{Answer, Failure, Request};
-use crate::cluster::peer::identity::FOREIGN;
+use crate::cluster::peer::identity::{CLUSTERLESS, FOREIGN};
 use crate::model::format;
 use crate::model::member::{Member, State};
 use crate::os::task::erased;
@@ -53,13 +53,13 @@ impl Peers {
                 Ok(link) => link,
                 Err(Failure::Refused) => Link::Absent,
                 Err(Failure::Status(STRANGER, _)) => Link::Refuses { is_ready: self.is_ready(&address).await },
-                Err(Failure::Status(FOREIGN, _)) => {
+                Err(Failure::Status(status @ (FOREIGN | CLUSTERLESS), _)) => {
                     // The successor of this node doesn't know it until it has asked a member that stays.
                     let is_expected = !self.members.lists_itself() && !self.members.voters().contains(&address);
                     if !is_expected && !matches!(self.links.get(&address), Some(Link::Foreign { .. })) {
                         tracing::error!(member = address, "the node at this address is not of this cluster");
                     }
-                    Link::Foreign { is_ready: self.is_ready(&address).await }
+                    Link::Foreign { is_ready: self.is_ready(&address).await, has_cluster: status == FOREIGN }
                 }
                 Err(Failure::Status(..)) => Link::Older,
                 Err(Failure::Broken(_)) => Link::Silent,

@@ -164,8 +164,8 @@ async fn removed_nodes_stop_serving_while_the_others_still_listen_to_them() {
 async fn a_removed_node_that_goes_on_alone_replaces_no_data() {
     let mut world = World::with_real_limits().with_group().await;
     world.list(&[1, 2]);
-    tokio::time::sleep(Duration::from_secs(10)).await;
-    world.write_soon(1).await;
+    world.settle(&[1, 2]).await;
+    world.until("it has stored its removal", |world| world.group(3).inner.dismissed_by.lock().is_some()).await;
     world.kill(3);
     world.let_go_on_alone(3);
     world.start(3, &ALL).await;

@@ -72,7 +72,7 @@ async fn a_node_without_data_waits_for_those_of_its_group() {
     world.wipe(3);
     world.start(3, &ALL).await;
     let back = world.group(3);
-    world.until("it knows of the group", |_| back.inner.lacks_data.load(Ordering::Acquire)).await;
+    world.until("it knows of the group", |_| *back.inner.progress.read() == Progress::LacksData).await;
     back.serve_anyway();
     assert!(back.obstacle().is_some());
     world.cut(&[]);

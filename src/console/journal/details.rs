@@ -88,6 +88,11 @@ const NODE: Table = &[
         "the cluster has gone on without this node; add it to the members' lists, or stop it",
         "集群已不再包含此节点，请将其加入各节点的列表，或停止此节点",
     ),
+    (
+        "most listed nodes belong to another cluster; correct the list, or to join them, back this node up, stop it and \
+         delete protocol/raft in its data directory",
+        "列表中的多数节点属于另一个集群；请更正列表，如需加入该集群，请先备份并停止此节点，再删除数据目录中的 protocol/raft",
+    ),
     ("most members don't answer this one", "多数节点没有响应此节点"),
     ("the other members can't reach this one", "其他节点无法访问此节点"),
     ("this member is not in touch with the others yet", "此节点尚未与其他节点取得联系"),
@@ -96,6 +101,11 @@ const NODE: Table = &[
         "{} 的磁盘写入失败，集群无法保存持久化数据",
     ),
     ("the cluster has no leader", "集群没有主节点"),
+    (
+        "the member list of this node is outvoted; the cluster keeps to {}",
+        "此节点的节点列表与多数节点不一致，集群仍使用 {}",
+    ),
+    ("the member list is no longer outvoted", "节点列表已与多数节点一致"),
     ("no answer from {}", "{} 没有响应"),
     (
         "the clock is {} s ahead of most members, so this one uses their dates",
@@ -147,6 +157,7 @@ const NAMES: Table = &[
     ("unfit", "状态异常"),
     ("leader", "主节点"),
     ("member", "集群成员"),
+    ("list", "节点列表"),
     ("clock", "时钟"),
     ("isolated", "网络隔离"),
     ("crashes", "反复崩溃"),

@@ -111,7 +111,7 @@ pub(crate) fn refuse_foreigner(app: &App, path: &str, headers: &HeaderMap) -> Op
             Reply::forbidden("only servers of this cluster may do this: the sender is not listed", path)
         }
     };
-    let reply = reply.with_header((identity::HEADER, HeaderValue::from_static("other")));
+    let reply = reply.with_header((identity::HEADER, identity::rebuff_header(&app.members)));
     Some(reply.with_header((CONNECTION, HeaderValue::from_static("close"))))
 }
 
