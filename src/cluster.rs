@@ -205,7 +205,7 @@ impl Cluster {
         self.with_core(Core::serve);
     }
 
-    /// Removes the members at these addresses from the cluster. This node never removes itself.
+    /// Takes the members at these addresses out of this node's list. The Raft group removes them if most lists agree.
     ///
     /// If `notify` is true, this node asks all other members to remove them too. A member that can't be reached keeps
     /// its old list, so an operator has to repeat the request there.

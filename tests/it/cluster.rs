@@ -15,6 +15,7 @@ mod kill;
 mod knowledge;
 mod lan;
 mod links;
+mod lists;
 mod mixed;
 mod names;
 mod own_writes;

@@ -98,7 +98,7 @@ pub fn report(call: &Call<'_>) -> Result<Step> {
     Step::json(wrapped::success_text(if known { "true" } else { "false" }))
 }
 
-/// Handles `POST server/leave`: removes members from the cluster. A node never removes itself from its own list.
+/// Handles `POST server/leave`: removes members from the cluster. A node goes on showing itself.
 pub fn leave(call: &Call<'_>) -> Result<Step> {
     let notify = call.boolean("notifyOtherMembers", true)?;
     let addresses = member::addresses(json_body(call)?)?;
