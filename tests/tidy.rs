@@ -56,7 +56,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("health", &["registry", "commit", "telemetry"]),
     ("push", &["registry", "commit", "wire"]),
     ("cluster", &["registry", "commit", "wire", "push::list", "store::budget", "store::codec"]),
-    ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message"]),
+    ("consensus", &["commit", "registry", "store", "cluster::members", "cluster::message", "telemetry::slow"]),
     ("journal", &["registry", "commit", "store::budget", "store::datadir", "store::Ending"]),
     ("backup", &["store", "commit", "consensus"]),
     ("outbound", &[]),

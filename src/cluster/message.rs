@@ -212,6 +212,11 @@ pub enum Answer {
     Unknown,
 }
 
+/// The HTTP status with which a node says that it is not of the sender's cluster.
+pub(crate) const FOREIGN: u16 = 409;
+/// Stands for [`FOREIGN`] in a [`Failure`] if that node has no cluster at all. It is never sent.
+pub(crate) const CLUSTERLESS: u16 = 421;
+
 /// Why a request to a member has no usable answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {

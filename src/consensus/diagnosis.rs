@@ -36,10 +36,13 @@ impl Consensus {
         let lacks = |id: &Id| metrics.replication.as_ref().and_then(|all| *all.get(id)?) < last;
         let lagging: Vec<String> =
             group.voter_ids().filter(|id| *id != leader && lacks(id)).filter_map(address).collect();
-        if lagging.len() * 2 < group.voter_ids().count() {
-            return applying;
+        if lagging.len() * 2 >= group.voter_ids().count() {
+            format!("no majority has stored it; it is still missing on {}", lagging.join(", "))
+        } else if inner.leads(&metrics) {
+            applying
+        } else {
+            "no majority follows this leader at present".to_owned()
         }
-        format!("no majority has stored it; it is still missing on {}", lagging.join(", "))
     }
 }
 

@@ -100,7 +100,7 @@ impl Upkeep {
             round,
             group: metrics.membership_config.membership(),
             leader: metrics.current_leader,
-            addresses: inner.admit(&metrics, &own, &round.others),
+            addresses: inner.admit(&metrics, &own, &round.others, leads),
             having_log: super::voters::having_log(&metrics),
             overdue: overdue.map(|(id, _)| *id).collect(),
         };

@@ -11,8 +11,7 @@ use super::group::ASK_LIMIT;
 use super::message::{GroupStatus, Request, Response};
 use super::types::Group;
 use super::{Consensus, Inner};
-use crate::cluster::message::Failure;
-use crate::cluster::peer::identity;
+use crate::cluster::message::{CLUSTERLESS, FOREIGN, Failure};
 
 /// The answers to one round of questions.
 #[derive(Default)]
@@ -31,7 +30,7 @@ enum Meaning {
     /// The node is not known to be of this cluster.
     Stranger,
     /// The spelling is another voter's address, so DNS is probably outdated.
-    Detour,
+    Misled,
     /// The answer proves nothing, so what was known stays.
     Unclear,
 }
@@ -66,10 +65,15 @@ impl Inner {
         let mut answers = BTreeMap::new();
         let mut found = BTreeMap::new();
         while let Some(asked) = asking.join_next().await {
-            match asked {
-                Ok((spelling, Ok(Response::GroupStatus(status)))) => drop(answers.insert(spelling, status)),
-                Ok((spelling, Err(Failure::Refused))) => drop(round.refusing.insert(self.members.resolve(&spelling))),
-                Ok((spelling, Err(Failure::Status(status, _)))) if identity::is_of_stranger(status) => {
+            let Ok((spelling, answer)) = asked else { continue };
+            match answer {
+                Ok(Response::GroupStatus(status)) => {
+                    answers.insert(spelling, status);
+                }
+                Err(Failure::Refused) => {
+                    round.refusing.insert(self.members.resolve(&spelling));
+                }
+                Err(Failure::Status(FOREIGN | CLUSTERLESS, _)) => {
                     found.insert(spelling, None);
                 }
                 Ok(_) | Err(_) => {}
@@ -77,22 +81,22 @@ impl Inner {
         }
         let own = self.group_status().await;
         for (spelling, status) in &answers {
-            let meaning = meaning(spelling, status, &own, &answers, group);
-            match &meaning {
-                Meaning::Node(address) => drop(found.insert(spelling.clone(), Some(address.clone()))),
-                Meaning::Stranger | Meaning::Detour => drop(found.insert(spelling.clone(), None)),
+            match meaning(spelling, status, &own, &answers, group) {
+                Meaning::Node(address) => {
+                    round.others.insert(address.clone(), status.clone());
+                    found.insert(spelling.clone(), Some(address));
+                }
+                Meaning::Stranger => {
+                    round.others.insert(spelling.clone(), status.clone());
+                    found.insert(spelling.clone(), None);
+                }
+                Meaning::Misled => {
+                    found.insert(spelling.clone(), None);
+                }
                 Meaning::Unclear => {}
             }
-            let address = match meaning {
-                Meaning::Node(address) => address,
-                Meaning::Stranger => spelling.clone(),
-                Meaning::Detour => continue,
-                Meaning::Unclear => self.members.resolve(spelling),
-            };
-            if *address != *network.own {
-                round.others.insert(address, status.clone());
-            }
         }
+        round.others.remove(&*network.own);
         self.members.note_answers(found);
         for (address, status) in &mut round.others {
             status.members = status.members.iter().map(|spelling| self.members.resolve(spelling)).collect();
@@ -138,7 +142,7 @@ fn meaning(
     if address == spelling {
         Meaning::Node(address.to_owned())
     } else if group.nodes().any(|(id, node)| node.addr == spelling && *id != status.id) {
-        Meaning::Detour
+        Meaning::Misled
     } else if id_at(address).is_some_and(|id| id != status.id) {
         Meaning::Stranger
     } else {
@@ -174,7 +178,7 @@ mod tests {
             ("a peer has gone on alone", "name3", status(3, Some("ip3"), &[7, 8]), node("ip3")),
             ("a peer has moved to another's address", "ip3", status(2, Some("ip3"), &[7]), node("ip3")),
             ("a copy", "ip4", status(2, Some("ip4"), &[7]), node("ip4")),
-            ("old DNS", "ip3", status(2, Some("ip2"), &[7]), Meaning::Detour),
+            ("old DNS", "ip3", status(2, Some("ip2"), &[7]), Meaning::Misled),
             ("another cluster", "name3", status(3, Some("ip3"), &[9]), Meaning::Stranger),
             ("no cluster", "name4", status(4, Some("ip4"), &[]), Meaning::Stranger),
             ("it claims a peer's address", "ip4", status(4, Some("ip2"), &[7]), Meaning::Stranger),

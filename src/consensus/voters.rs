@@ -60,12 +60,13 @@ impl Inner {
     }
 
     /// Returns the current addresses of the nodes that may be in this Raft group. `others` contains the states of all nodes
-    /// that have answered, by address. The leader logs an error about the others once.
+    /// that have answered, by address. If this node `leads`, it logs an error about the others once.
     pub(super) fn admit(
         &self,
         metrics: &Metrics,
         own: &GroupStatus,
         others: &BTreeMap<String, GroupStatus>,
+        leads: bool,
     ) -> BTreeMap<Id, String> {
         let lineage = &own.lineage;
         let nodes = metrics.membership_config.membership();
@@ -95,7 +96,7 @@ impl Inner {
                 rejected.insert(address.clone());
             }
         }
-        if !self.leads(metrics) {
+        if !leads {
             return addresses;
         }
         let all = &rejected | &outdated;

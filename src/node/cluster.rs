@@ -37,6 +37,7 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
     lookup::ask_at_start(config).await?;
     let mut found = address::find(config, port).await;
     let has_empty_list = config.members.is_empty();
+    let own_entry = found.is_listed.then(|| found.own.address());
     let mut stored = Vec::new();
     if !found.has_peers(config) && config.named_by != NamedBy::Nobody && config.store.durability != Durability::Off {
         (found, stored) = recall_members(config, port).await.unwrap_or((found, stored));
@@ -53,9 +54,12 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
         lookup::warn_if_alone(&own, &named, &config.named_by);
         return Ok(Arc::new(Members::alone(own)));
     }
-    warn_if_unlisted(&own, &named, &config.named_by);
+    if own_entry.is_none() {
+        warn_if_unlisted(&own, &named, &config.named_by);
+    }
     let members = Members::new(own, named.iter().chain(&stored).cloned(), config.cluster.max_failures);
     members.set_voters(stored.iter().map(Member::address).collect());
+    members.set_own_entry(own_entry);
     members.replace(named);
     if has_empty_list {
         members.note_empty_list();
@@ -68,11 +72,19 @@ pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<M
 async fn recall_members(config: &mut Config, port: u16) -> Option<(address::Found, Vec<Member>)> {
     let (own, all) = crate::consensus::stored_group(&config.data_dir)?;
     let stored = settings::parse_members(all.join(",").as_bytes()).ok().filter(|stored| stored.len() > 1)?;
-    let members = if config.members.is_empty() { stored.clone() } else { config.members.clone() };
-    let recalled = Config { members, ..config.clone() };
-    let found = Some(address::find(&recalled, port).await).filter(|found| found.own.address() == own)?;
+    let recalled = Config { members: stored.clone(), ..config.clone() };
+    let mut found = address::find(if config.members.is_empty() { &recalled } else { config }, port).await;
+    if found.is_listed && found.own.address() != own {
+        // The list may name this machine in another way than the group does.
+        found = address::find(&recalled, port).await;
+    }
+    if found.own.address() != own {
+        return None;
+    }
     tracing::warn!("{} names no other member, so this node uses those that its data folder knows", config.named_by);
-    *config = recalled;
+    if config.members.is_empty() {
+        *config = recalled;
+    }
     Some((found, stored.iter().map(member).collect()))
 }
 

@@ -29,6 +29,10 @@ pub(super) async fn names_this_node(
         if app.is_member() && config.members.iter().any(|named| lookup::member(named).address() == own) {
             break;
         }
+        // The group already knows a voter, however a list spells it.
+        if app.members.voters().contains(&own) {
+            break;
+        }
         if config.members.iter().any(|named| !config.is_own(named)) {
             let found = address::find(&config, app.port).await;
             if found.is_listed && found.has_peers(&config) {

@@ -8,13 +8,10 @@ use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 
 use super::REQUEST_SOURCE;
 use crate::cluster::members::Members;
+use crate::cluster::message::{CLUSTERLESS, FOREIGN};
 
 /// The header with the identity. In an answer, it marks a [`Rebuff`].
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("nacre-cluster");
-/// The HTTP status of a [`Rebuff::Foreign`].
-pub(crate) const FOREIGN: u16 = 409;
-/// This node's own status for a [`Rebuff::Foreign`] of a node that has no cluster. It is never sent.
-pub(super) const CLUSTERLESS: u16 = 421;
 /// The value of the [`HEADER`] of a node without an identity.
 const NONE: HeaderValue = HeaderValue::from_static("none");
 
@@ -43,11 +40,6 @@ pub(crate) fn rebuff_header(members: &Members) -> HeaderValue {
 pub(super) fn rebuff_status(status: u16, headers: &HeaderMap) -> Option<u16> {
     let is_clusterless = *headers.get(HEADER)? == NONE && status == FOREIGN;
     Some(if is_clusterless { CLUSTERLESS } else { status })
-}
-
-/// Whether a failure with this status shows that the other node is not of this cluster.
-pub(crate) fn is_of_stranger(status: u16) -> bool {
-    matches!(status, FOREIGN | CLUSTERLESS)
 }
 
 /// Decides about a request for `path`. Those of clients and of Nacos nodes always pass.

@@ -49,6 +49,17 @@ fn members_take_their_new_names_at_their_next_start() {
 }
 
 #[test]
+fn a_member_that_starts_with_only_another_name_of_itself_stays_in_its_group() {
+    let mut trio = Trio::start("");
+    let [name, ..] = names(&trio);
+    write_members(&trio.servers[0], [name].into_iter());
+    trio.servers[0].term_and_restart();
+    trio.servers[0].publish("a", "b");
+    trio.servers[1].wait_for_text(LIMIT, "/v1/core/cluster/settled", "OK");
+    assert_eq!(trio.servers[1].configuration("a").text(), "b");
+}
+
+#[test]
 fn an_outvoted_member_raises_an_alert_and_goes_on_serving() {
     let trio = Trio::start("nacre.journal.outage-ms=1000");
     let wrong = &trio.servers[0];
@@ -142,5 +153,5 @@ fn a_change_that_waits_for_a_majority_says_so() {
     assert_eq!(leading[0].try_publish("a", "b", &[]).unwrap().status, 500);
     following.iter().for_each(|server| server.signal("CONT"));
     leading[0].wait_for_output("a change is slow");
-    assert!(leading[0].whole_log().contains("no majority has stored it"), "{}", leading[0].log());
+    assert!(leading[0].whole_log().contains(r#"reason="no majority"#), "{}", leading[0].log());
 }
