@@ -272,9 +272,12 @@ impl Trial<'_> {
         let Some(sign) = case.last_sign(self.node, read) else { return Ok(()) };
         let since = Span::new(sign.span.from, read.to);
         let is_taken_over = case.deeds.iter().filter(|deed| matches!(deed.act, Act::Takeover(_))).any(|deed| {
-            // A member may only learn of the new tenant after its start.
-            let is_unheard = self.timeline.run_at(deed.known_from(self.node).min(read.to)).from > sign.span.from;
-            is_unheard && self.timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS)
+            // A member may only learn of the new tenant after its start. The client's own one tells its peers the result.
+            [self.node, sign.node].into_iter().any(|node| {
+                let timeline = &case.network.nodes[node];
+                let is_unheard = timeline.run_at(deed.known_from(node).min(read.to)).from > sign.span.from;
+                is_unheard && timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS)
+            })
         });
         if is_taken_over
             || self.timeline.has_long_downtime(since)
