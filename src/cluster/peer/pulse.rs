@@ -56,7 +56,11 @@ impl Peers {
                     // The successor of this node doesn't know it until it has asked a member that stays.
                     let is_expected = !self.members.lists_itself() && !self.members.voters().contains(&address);
                     if !is_expected && !matches!(self.links.get(&address), Some(Link::Foreign { .. })) {
-                        tracing::error!(member = address, "the node at this address is not of this cluster");
+                        if status == FOREIGN {
+                            tracing::error!(member = address, "the node at this address is not of this cluster");
+                        } else {
+                            tracing::warn!(member = address, "the node at this address is not of this cluster yet");
+                        }
                     }
                     Link::Foreign { is_ready: self.is_ready(&address).await, has_cluster: status == FOREIGN }
                 }
