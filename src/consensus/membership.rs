@@ -2,8 +2,8 @@
 //!
 //! 1. It replaces the running instance of openraft after a failure.
 //! 2. Unless it is a follower that misses nothing, it asks the other nodes for their status (`round`).
-//! 3. It finds the Raft group that this node belongs to (`group`), and whether that has gone on without it (`dismissal`).
-//! 4. It makes a `plan` from the answers. The leader then changes the `voters`.
+//! 3. It makes a `plan` from the answers. The leader then changes the `voters`.
+//! 4. It finds the Raft group that this node belongs to (`group`), and whether that has gone on without it (`dismissal`).
 //! 5. It catches up with the leader, once after the start.
 
 use std::collections::{BTreeMap, BTreeSet};

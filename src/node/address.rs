@@ -1,8 +1,8 @@
 //! Finds the address under which the other members know this node (`spec/configuration.md` 4).
 //!
-//! The node takes the text of its entry in the member list for its address, and keeps it until its next start. It looks for itself
-//! among the listed members that have its own port. These rules are tried in order, and the first one that matches
-//! exactly one member decides:
+//! The node takes the text of its entry in the member list for its address, and keeps it until its next start. It looks
+//! for itself among the listed members that have its own port. These rules are tried in order, and the first one that
+//! matches exactly one member decides:
 //!
 //! 1. The member is listed with an IP address of this machine or as `localhost`.
 //! 2. The member is listed with the host name of this machine. A short name also matches a longer one: `nacre-0`
