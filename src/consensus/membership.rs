@@ -201,9 +201,14 @@ impl Inner {
         let follows = metrics.current_leader.is_some_and(|leader| leader != metrics.id);
         // A peer to which requests fail may have gone on alone, unknown to the leader.
         let misses_peer = || self.members.counted().iter().any(|peer| peer.failures > 0);
+        // The leader may have found a peer at a new address, after a restart that was too short for this node to notice.
+        let has_moved_peer = || {
+            let (group, voters) = (metrics.membership_config.membership(), self.members.voters());
+            group.voter_ids().filter_map(|id| group.get_node(&id)).any(|node| !voters.contains(&node.addr))
+        };
         !follows
             || self.may_be_succeeded.load(Ordering::Acquire)
-            || (self.has_caught_up() && (misses_peer() || !self.members.lists_the_voters()))
+            || (self.has_caught_up() && (misses_peer() || has_moved_peer() || !self.members.lists_the_voters()))
     }
 
     /// Replaces the instance of openraft, as after a failure.

@@ -36,6 +36,8 @@ impl Members {
             return;
         }
         self.change(|list| {
+            let is_new = |address: &&String| !list.others.contains_key(*address);
+            let renamed: Vec<String> = answers.values().flatten().filter(is_new).cloned().collect();
             for (spelling, address) in answers {
                 match address {
                     Some(address) => list.roster.answers.insert(spelling, address),
@@ -43,6 +45,12 @@ impl Members {
                 };
             }
             list.follow_roster(true);
+            // They have just answered, so the replication needn't wait for their next reports.
+            for address in renamed {
+                if let Some(entry) = list.others.get_mut(&address) {
+                    entry.note_alive();
+                }
+            }
         });
     }
 

@@ -160,3 +160,24 @@ fn only_a_node_that_has_joined_holds_back_a_level() {
     assert!(members.require_level(format::KNOWN).unwrap_err().message().ends_with("first: 10.0.0.2:8848"));
     assert!(members.knows_level_in_use("10.0.0.4:8848"));
 }
+
+#[test]
+fn a_spelling_stands_for_the_member_that_has_answered_there() {
+    let members = voting();
+    let answer = |spelling: &str, address: Option<&str>| {
+        members.note_answers([(spelling.to_owned(), address.map(str::to_owned))].into());
+    };
+    members.replace([Member::new("two", 8848)]);
+    assert!(members.refusal().is_some() && members.spellings_to_ask(false).contains("two:8848"));
+    answer("two:8848", Some("10.0.0.2:8848"));
+    assert_eq!((members.refusal(), addresses(&members.listed())), (None, addresses(&nodes(&[1, 2]))));
+
+    // This machine may not know the name that the third member has taken.
+    answer("10.0.0.3:8848", Some("three:8848"));
+    assert_eq!((members.state("three:8848"), members.state("10.0.0.3:8848")), (Some(State::Up), None));
+    assert!(members.host("three:8848").unwrap().is_at("10.0.0.3".parse().unwrap()));
+    assert_eq!(members.counted().len(), 2);
+
+    answer("two:8848", None);
+    assert!(members.knows("two:8848"), "a new node at that name is a member of its own");
+}
