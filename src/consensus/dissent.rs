@@ -13,6 +13,7 @@ use super::{Consensus, Inner};
 /// The log only names a difference that has lasted this long.
 const PATIENCE: Duration = Duration::from_secs(600);
 
+/// A difference between this node's list and the voters' decision, for as long as it lasts.
 pub(super) struct Dissent {
     /// The addresses on which the voters have agreed.
     agreed: String,

@@ -50,11 +50,13 @@ pub(super) fn plan(found: &Findings<'_>) -> Plan {
     let voters: BTreeSet<Id> = found.group.voter_ids().collect();
     let outvoted = found.outvoted_among(&voters);
     let named = found.named_by(&voters);
+    // In the end, the cluster has the named nodes that would stay, and the voters that are not outvoted.
     let mut agreed = named.clone();
     for hopeless in found.outvoted_in_future(&voters).difference(&voters) {
         agreed.retain(|address| Some(address) != found.address(*hopeless));
     }
     agreed.extend(voters.difference(&outvoted).filter_map(|id| found.address(*id)).cloned());
+    // For now, it also keeps the outvoted voters whose removal still has to wait.
     let mut asked = agreed.clone();
     asked.extend(outvoted.iter().filter(|id| !found.may_go(**id)).filter_map(|id| found.address(*id)).cloned());
     Plan { voters: found.wanted_voters(&voters, asked), guests: found.guests(&agreed), outvoted, named, agreed }
@@ -100,6 +102,7 @@ impl Findings<'_> {
         outvoted
     }
 
+    /// Returns the addresses that at least half of the answering `voters` list.
     fn named_by(&self, voters: &BTreeSet<Id>) -> BTreeSet<String> {
         let lists = self.lists(voters);
         if lists.is_empty() {
@@ -156,6 +159,7 @@ impl Findings<'_> {
         wanted
     }
 
+    /// Returns the value for [`Plan::guests`]. The leader has to admit the `agreed` nodes, even if its own list lacks them.
     fn guests(&self, agreed: &BTreeSet<String>) -> Option<BTreeSet<String>> {
         let own = self.own;
         // A node that joins a successor gives up its log, and then knows no voters.

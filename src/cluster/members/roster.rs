@@ -18,7 +18,7 @@ pub(super) struct Roster {
     listed: Vec<Member>,
     /// A later list that is refused. It takes effect as soon as one of its entries votes.
     refused: Option<Vec<Member>>,
-    /// Whether the source of the list names nobody at present, so that `listed` is only a memory.
+    /// Whether the source of the list names nobody at present, so that `listed` is an earlier list or the stored group.
     pub(super) is_blank: bool,
     /// The spellings of the voters, with this node's. It is empty while this node has no group whose addresses count.
     pub(super) voters: BTreeSet<String>,
@@ -46,7 +46,7 @@ impl Roster {
     pub(super) fn resolve<'a>(&'a self, spelling: &'a str) -> &'a str {
         match self.answers.get(spelling) {
             Some(address) => address,
-            // Old DNS can lead the name of another voter here.
+            // A voter's name never stands for this node, because outdated DNS can lead it to this machine.
             None if self.own_entry.as_deref() == Some(spelling) && !self.voters.contains(spelling) => &self.own,
             None => spelling,
         }
@@ -103,6 +103,8 @@ impl Roster {
 
     /// Returns all nodes to talk to by their addresses. This node may be among them.
     pub(super) fn contacts(&self) -> BTreeMap<String, Contact> {
+        // The first spelling of a node gives its host. Those of the list come first, because this machine may not know
+        // the name that a node has chosen for itself.
         let (mut listed, respelled): (Vec<Member>, Vec<Member>) =
             self.listed.iter().cloned().partition(|entry| self.resolve(&entry.address()) == entry.address());
         listed.extend(respelled);
@@ -110,7 +112,7 @@ impl Roster {
         let mut contacts = BTreeMap::new();
         for entry in listed.into_iter().chain(unlisted) {
             let address = self.resolve(&entry.address()).to_owned();
-            // The list comes first, because this machine may not know the name that a node has chosen for itself.
+            // Connections use the port in the node's address, so an entry with another port is no way to it.
             let contact = match Member::at(&address) {
                 Some(member) if member.port != entry.port => Contact { host: member.ip.clone(), member },
                 Some(member) if address != entry.address() => Contact { host: entry.ip, member },
