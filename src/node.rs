@@ -47,6 +47,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+pub(crate) use new_password::leave_password;
 pub use new_password::{check_user, set_password};
 pub use options::Options;
 pub(crate) use owner::{Controls, VERBS, Verb};

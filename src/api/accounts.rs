@@ -18,7 +18,7 @@ use crate::auth::token::Claims;
 use crate::auth::{Auth, Login, filler, now_s};
 use crate::cluster::links::Link;
 use crate::error::{Error, Result};
-use crate::model::account::{self, ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
+use crate::model::account::{self, ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
@@ -29,6 +29,8 @@ pub const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
 /// passwords are accepted all the same.
 const MAX_PASSWORD_CHARS: usize = 512;
+/// A new password is compared with the stored hash at most this often, if that keeps changing.
+const PASSWORD_TRIES: usize = 3;
 /// The maximum length of the pattern in a permission, such as `dev:*:*`, in characters.
 const MAX_RESOURCE_CHARS: usize = 512;
 /// The actions that a permission can allow: read, write, or both.
@@ -273,11 +275,11 @@ pub(crate) async fn create_user(app: &App, admitted: &Admitted, user: Arc<str>, 
     if app.registry.settings().user(&user).is_some() {
         return Err(Error::Input(format!("user '{user}' already exist!")));
     }
-    let hash = hashed(app, admitted, password).await?;
+    let hash = off_runtime(app, admitted, move || password::hash(&password)).await?;
     change(app, admitted, AccountChange::AddUser { user, hash }).await
 }
 
-/// Sets a new password.
+/// Sets a password. Another one than before gets a new salt, which ends the user's tokens. The same one changes nothing.
 ///
 /// # Errors
 /// [`Error::Denied`] unless the caller is that user, an admin or a member.
@@ -289,17 +291,38 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
     check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
     outsiders::check_new_password(app, &user, admitted.user().map(|caller| &**caller))?;
     filler::check_new_password(&user, &password)?;
-    if !admitted.vouch(settings.user(&user).is_some())? {
-        return Err(Error::Input(format!("user {user} not exist!")));
-    }
-    let hash = hashed(app, admitted, password).await?;
+    let stored = || settings.user(&user).map(|user| user.password_hash);
+    let mut tries = 0;
+    let hash = loop {
+        let Some(before) = stored() else {
+            return admitted.require_current().and(Err(Error::Input(format!("user {user} not exist!"))));
+        };
+        let (given, compared) = (password.clone(), before.clone());
+        let hash_if_new =
+            move || if password::keeps(&given, &compared) { Ok(None) } else { password::hash(&given).map(Some) };
+        let Some(hash) = off_runtime(app, admitted, hash_if_new).await? else {
+            // The hash is not written again, because that could undo a change and bring back the tokens that it has ended.
+            admitted.require_current()?;
+            tracing::info!(%user, "the same password was set again, so the user's tokens stay valid");
+            return Ok(());
+        };
+        tries += 1;
+        // Another copy of the same script may have set this password meanwhile.
+        if stored() == Some(before) || tries == PASSWORD_TRIES {
+            break hash;
+        }
+    };
     change(app, admitted, AccountChange::SetPassword { user, hash }).await
 }
 
-/// Hashes a new password. That takes about 50 ms, so it waits for a thread outside of the async runtime.
-async fn hashed(app: &App, admitted: &Admitted, password: String) -> Result<PasswordHash> {
+/// Runs bcrypt, which takes about 50 ms, on a thread outside of the async runtime.
+async fn off_runtime<T: Send + 'static>(
+    app: &App,
+    admitted: &Admitted,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
     let client = admitted.address().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-    app.state().slow_answers.run(client, move || password::hash(&password)).await?
+    app.state().slow_answers.run(client, work).await?
 }
 
 /// Deletes a user who is no permanent admin, together with the user's roles.

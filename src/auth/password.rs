@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use bcrypt::Version;
+use bcrypt::{HashParts, Version};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use tokio::sync::OnceCell;
@@ -19,6 +19,8 @@ use crate::model::account::{DEFAULT_PASSWORD, PasswordHash};
 
 /// The cost of new bcrypt hashes: 2^10 rounds, as in Nacos.
 const COST: u32 = 10;
+/// Comparing a password with a hash of this cost takes about 3 s.
+const MAX_KEPT_COST: u32 = 16;
 /// The bcrypt hash of a password that nobody knows. When somebody tries to log in as an unknown user, the password is
 /// compared with this hash. So the answer takes the same time as for an existing user, and doesn't reveal which users
 /// exist.
@@ -153,10 +155,31 @@ pub fn fits(password: &str, hash: &str) -> bool {
     verified.unwrap_or(false)
 }
 
+/// Whether setting `password` leaves the `stored` hash as it is, and with it the user's tokens. An imported hash can take
+/// days to compare, and such a one must stay replaceable.
+pub(crate) fn keeps(password: &str, stored: &str) -> bool {
+    stored.parse::<HashParts>().is_ok_and(|parts| parts.get_cost() <= MAX_KEPT_COST) && fits(password, stored)
+}
+
 /// Returns the bcrypt hash of `password`. Only the first 72 bytes of a password count. This takes about 50 ms of
 /// processor time.
 pub fn hash(password: &str) -> Result<PasswordHash> {
-    let parts = bcrypt::hash_with_result(password, COST);
+    salted(password, random()?)
+}
+
+/// Returns the hash for the first admin of a node with this secret token key. It is the same at every first start, so the
+/// admin's tokens survive a container that is replaced without a volume.
+///
+/// A token has a digest of the hash. The salt is as secret as the key, so the token doesn't help to guess the password.
+pub(crate) fn hash_of_first_admin(password: &str, token_key: &[u8]) -> Result<PasswordHash> {
+    let mac = Hmac::<Sha256>::new_from_slice(token_key).map_err(|_| Error::Setup("no HMAC".into()))?;
+    // The text has no dot, so its signature is not that of any token.
+    let signature: [u8; 32] = mac.chain_update("the salt of the first admin").finalize().into_bytes().into();
+    salted(password, std::array::from_fn(|index| signature[index]))
+}
+
+fn salted(password: &str, salt: [u8; 16]) -> Result<PasswordHash> {
+    let parts = bcrypt::hash_with_salt(password, COST, salt);
     let parts = parts.map_err(|_| Error::Refused("the password could not be hashed".into()))?;
     Ok(PasswordHash(parts.format_for_version(Version::TwoA)))
 }
@@ -214,6 +237,22 @@ mod tests {
             let hash = [prefix, rest].concat();
             assert!(fits("pw", &hash) && !fits("pW", &hash), "{hash}");
         }
+    }
+
+    #[test]
+    fn only_the_same_password_keeps_a_hash_and_a_costly_one_is_not_compared() {
+        let of_another_bcrypt = "$2y$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW";
+        assert!(keeps("pw", of_another_bcrypt) && !keeps("pW", of_another_bcrypt));
+        assert!(!keeps("pw", &of_another_bcrypt.replace("$04$", "$31$")));
+        assert!(!keeps("", "") && !keeps("pw", "!outside s u\tmember"));
+    }
+
+    /// Tokens of one release must fit the first admin of the next, so the hash must never change.
+    #[test]
+    fn the_hash_of_the_first_admin_depends_on_the_key() {
+        let PasswordHash(hash) = hash_of_first_admin("pw", &[1; 32]).unwrap();
+        assert_eq!(hash, "$2a$10$8b.MitjUmE4gZaOUW1G5iexlTRRTXttdGnAA.oCfX6jeDwSWoK3yu");
+        assert_ne!(hash_of_first_admin("pw", &[2; 32]).unwrap().0[..29], hash[..29]);
     }
 
     #[test]

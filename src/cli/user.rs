@@ -18,7 +18,7 @@ use crate::store::tools;
 /// Text below the help of `nacre user passwd`.
 const EXAMPLES: &str = "\
 The node takes the new password over when it next starts, or when it receives SIGHUP. In a cluster, run this on one \
-member.
+member. Another password than before ends the user's tokens, so running applications of that user lose access.
 
 Examples:
   nacre user passwd --home /srv/nacre                       a random password for the user nacos
@@ -61,7 +61,8 @@ pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode
     if is_outsider(user, &config).unwrap_or_default() {
         return fail(FAILED, &format!("{user} logs in through LDAP or OpenID Connect, and has no password here"));
     }
-    if Config::of_home_with_logins(home).and_then(|config| is_outsider(user, &config)).unwrap_or_default() {
+    let with_logins = Config::of_home_with_logins(home).ok();
+    if with_logins.as_ref().is_some_and(|config| is_outsider(user, config).unwrap_or_default()) {
         let _ =
             writeln!(io::stderr(), "nacre: if the node runs with --auth, it refuses a password for this outside user");
     }
@@ -73,13 +74,22 @@ pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode
         let dir = config.data_dir.display();
         return fail(FAILED, &format!("{dir} doesn't exist; name the node's home directory with --home"));
     }
-    match node::check_user(&config, user).and_then(|()| node::set_password(&config.data_dir, user, &given)) {
-        Ok(password) => print(|out| {
-            let shown = if given.is_empty() { format!("the password {password}") } else { "the new password".into() };
-            writeln!(out, "When the node starts, the user {user} gets {shown}")
-        }),
-        Err(error) => fail(FAILED, error.message()),
+    let token_key = with_logins.as_ref().and_then(Config::secret_token_key);
+    let left =
+        node::check_user(&config, user).and_then(|()| node::leave_password(&config.data_dir, user, &given, token_key));
+    let left = match left {
+        Ok(left) => left,
+        Err(error) => return fail(FAILED, error.message()),
+    };
+    if !left.is_same {
+        let _ = writeln!(
+            io::stderr(),
+            "nacre: warning: with another password, running applications that log in as {user} lose access; restart them \
+             with the new one"
+        );
     }
+    let shown = if given.is_empty() { format!("the password {}", left.password) } else { "the new password".into() };
+    print(|out| writeln!(out, "When the node starts, the user {user} gets {shown}"))
 }
 
 /// Whether a node with this configuration would refuse a password for `user`.

@@ -144,7 +144,10 @@ pub(super) async fn ensure_admin(config: &Parsed, app: &App) -> Result<()> {
             Some(password) => password.to_owned(),
             None => generate_password()?,
         };
-        let hash = password::hash(&password)?;
+        let hash = match config.secret_token_key() {
+            Some(key) => password::hash_of_first_admin(&password, key)?,
+            None => password::hash(&password)?,
+        };
         let change = AccountChange::FirstAdmin { user: ADMIN_USER.into(), hash: hash.clone() };
         let made = app.run(Command::Account(change)).await;
         made.map_err(|error| Error::Setup(format!("the user {ADMIN_USER} can't be created: {error}")))?;

@@ -162,6 +162,12 @@ impl Config {
         self.settings.iter().any(|setting| setting.key.name == key && setting.source != Source::Default)
     }
 
+    /// Returns the configured key that signs tokens, unless everybody knows it.
+    pub(crate) fn secret_token_key(&self) -> Option<&[u8]> {
+        let Secret(key) = self.auth.token_key.as_ref()?;
+        if token_key::is_public(key) { None } else { Some(key) }
+    }
+
     /// Returns a good key for tokens that is set, although the node goes on signing with its own.
     pub(crate) fn unused_token_key(&self) -> Option<Vec<u8>> {
         let Secret(text) = &self.settings.iter().find(|setting| setting.key.name == TOKEN_KEY)?.text;

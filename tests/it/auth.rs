@@ -8,6 +8,7 @@ mod lapses;
 mod needs;
 mod outages;
 mod outsiders;
+mod passwords;
 mod routes;
 mod transports;
 mod users;

@@ -1,11 +1,11 @@
-// Tests real Java clients, over HTTP and over gRPC, whose directory fails for longer than their tokens live.
+// Tests real Java clients, over HTTP and over gRPC, whose directory fails or whose password is set again.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { becomes } from "../console/until.mjs";
-import { TTL, healthyPorts, permit, restart, startNode } from "./nodes.mjs";
+import { TTL, asAdmin, healthyPorts, permit, restart, startMembers, startNode } from "./nodes.mjs";
 import { startDirectory } from "./slapd.mjs";
 
 // A client looks at its token every 5 s, and may only renew it in the last 15th of its life.
@@ -67,3 +67,29 @@ test("Java clients whose tokens have expired in an outage keep their instances o
     assert.deepEqual(await healthyPorts(node, "idle"), [1, 2, 3]);
   }
 });
+
+for (const size of [1, 3]) {
+  test(`old Java clients at ${size} nodes keep working while a script sets their password again`, async (t) => {
+    const nodes = size === 1 ? [await startNode(t, {})] : await startMembers(t, {});
+    await asAdmin(nodes[0], "POST auth/users", { username: "bob", password: "secret-of-bob" });
+    await asAdmin(nodes[0], "POST auth/roles", { username: "bob", role: "shop" });
+    await permit(nodes[0], "shop");
+    const workers = [];
+    for (const [index, version] of ["1.4.8", "2.0.4"].entries()) {
+      startWorker(t, nodes.at(-index), version, index + 1);
+      await becomes(() => healthyPorts(nodes[0], "idle"), [1, 2].slice(0, index + 1));
+      workers.push(startWorker(t, nodes.at(-index), version));
+      await becomes(() => workers.at(-1).printed.includes("ok\n"), true);
+    }
+    const setPassword = async (node, newPassword) =>
+      assert.equal((await asAdmin(node, "PUT auth/users", { username: "bob", newPassword })).status, 200);
+    for (let round = 0; round < 10; round++) {
+      await Promise.all(nodes.map((node) => setPassword(node, "secret-of-bob")));
+      await sleep(2_000);
+      for (const node of nodes) assert.deepEqual(await healthyPorts(node, "idle"), [1, 2]);
+    }
+    assert.deepEqual(workers.map(({ child }) => child.exitCode), [null, null]);
+    await setPassword(nodes[0], "another-secret");
+    await becomes(() => workers.map(({ child }) => child.exitCode), [1, 1]);
+  });
+}
