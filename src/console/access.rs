@@ -112,7 +112,7 @@ fn user_dialogs(view: &View) -> Markup {
         small { (words.new_user_hint) }
     };
     let add = Dialog::new("add", html! { (words.new_user) }, "POST v1/auth/users", fields, words.create);
-    let fields = html! { (user_name("")) (new_password(view, "newPassword")) small { (words.sessions_end) } };
+    let fields = html! { (user_name("")) (new_password(view, "newPassword")) p { (words.tokens_end) } };
     let title = html! { (words.new_password) ": " output name="username" {} };
     let password = Dialog::new("password", title, "PUT v1/auth/users", fields, words.save);
     let fields = html! { (user_name("")) p { (words.delete_user_effect) } };

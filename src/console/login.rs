@@ -156,7 +156,7 @@ pub(super) fn dialog(view: &View) -> Markup {
     let fields = html! {
         (user_name(user))
         (new_password(view, "newPassword"))
-        small { (words.sessions_end) }
+        p { (words.tokens_end) }
     };
     let title = html! { (user) };
     let more = html! { button.quiet.start form="logout" { (words.log_out) } };

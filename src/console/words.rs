@@ -379,7 +379,7 @@ words! {
     new_password: "New password" / "新密码";
     repeat_password: "Repeat the new password" / "再次输入新密码";
     passwords_differ: "The two passwords differ." / "两次输入的密码不一致。";
-    sessions_end: "Everybody who is logged in to the console as this user has to log in again." / "以此用户登录控制台的所有会话都需要重新登录。";
+    tokens_end: "Running applications that log in as this user lose access at once, even if you change the password back. Restart them with the new password. Console sessions of this user end too." / "使用此用户登录的运行中应用将立即失去访问权限，即使改回原密码也是如此，请用新密码重启这些应用。此用户的控制台会话也会结束。";
 
     // Access
     access: "Access" / "权限控制";
