@@ -10,6 +10,7 @@ mod outages;
 mod outsiders;
 mod passwords;
 mod routes;
+mod subjects;
 mod transports;
 mod users;
 

@@ -21,7 +21,7 @@ struct ListedPermission {
 /// Handles `GET permissions`: answers with one page of all permissions. With the parameter `role`, only the permissions
 /// of this role are listed.
 pub fn list(call: &Call<'_>) -> Result<Step> {
-    let (all, is_role) = (accounts::permissions(call.app).into_iter(), forms::selection(call, "role"));
+    let (all, is_role) = (accounts::permissions(call.app).into_iter(), forms::selection(call, call.params.raw("role")));
     let selected = all.filter(|(role, ..)| is_role(role));
     forms::page(call, selected.map(|(role, resource, action)| ListedPermission { role, resource, action }))
 }

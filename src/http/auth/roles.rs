@@ -20,7 +20,8 @@ struct ListedRole {
 /// Handles `GET roles`: answers with one page of all pairs of a role and a user. With the parameter `username`, only
 /// the roles of this user are listed. Nacos 3.x also filters them by `role`.
 pub fn list(call: &Call<'_>) -> Result<Step> {
-    let (is_user, is_role) = (forms::selection(call, "username"), forms::selection(call, "role"));
+    let is_user = forms::selection(call, forms::subject(call, "username")?);
+    let is_role = forms::selection(call, call.params.raw("role"));
     let is_wanted = |(role, user): &(Arc<str>, Arc<str>)| is_user(user) && (!forms::is_of_3x(call) || is_role(role));
     let listed = |(role, username)| ListedRole { role, username };
     forms::page(call, accounts::roles(call.app).into_iter().filter(is_wanted).map(listed))
@@ -36,7 +37,7 @@ pub fn search(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST roles`: gives a role to an existing user. Nobody can get the admin role in this way.
 pub fn grant(call: &Call<'_>) -> Result<Step> {
-    let (role, user) = (call.present("role")?.into(), call.present("username")?.into());
+    let (role, user) = (call.present("role")?.into(), forms::required_subject(call, "username")?.into());
     let done = forms::done(call, "add role ok!");
     call.change(|app, by| async move { accounts::grant(&app, &by, role, user).await.map(|()| Step::Answer(done)) })
 }
@@ -45,7 +46,7 @@ pub fn grant(call: &Call<'_>) -> Result<Step> {
 /// role can't be taken away.
 pub fn revoke(call: &Call<'_>) -> Result<Step> {
     let role = call.present("role")?.into();
-    let user = call.params.raw("username").filter(|name| !name.is_empty()).map(Arc::<str>::from);
+    let user = forms::subject(call, "username")?.filter(|name| !name.is_empty()).map(Arc::<str>::from);
     let done = forms::done(call, &format!("delete role of user {} ok!", user.as_deref().unwrap_or_default()));
     call.change(|app, by| async move { accounts::revoke(&app, &by, role, user).await.map(|()| Step::Answer(done)) })
 }
