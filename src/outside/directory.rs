@@ -29,7 +29,7 @@ use crate::settings::outside::{
     ATTRIBUTE_KEY, BASE_KEY, FILTER_KEY, LdapSettings, OutsideSettings, PATTERN_KEY, READER_KEY,
 };
 use entry::{Entry, PRINCIPAL_NAME, SHORT_NAME};
-use link::{ANY, Link, SUCCESS, TOO_MANY, UNREADABLE, no_ldap, shown};
+use link::{Link, SUCCESS, TOO_MANY, UNREADABLE, no_ldap, shown};
 
 const MAX_NAME_BYTES: usize = 200;
 const MAX_PASSWORD_BYTES: usize = 2_048;
@@ -113,8 +113,7 @@ impl Directory {
         match (own_account, password) {
             (Some(account), Some(password)) => link.bind_person(account, password, trail).await?,
             (Some(_), None) => {
-                // A hanging server still accepts connections, so only an answer shows that it works.
-                link.locate("search", "", Scope::Base, ANY).await?;
+                link.probe().await?;
                 let reason = format!("with {PATTERN_KEY}, only the person's password opens the directory");
                 return Err(Cause::Undecided.at("password", reason, "give it with --stdin"));
             }

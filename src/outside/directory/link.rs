@@ -1,5 +1,6 @@
 //! Binds and searches on one connection to an LDAP server, and explains its failures.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -17,13 +18,18 @@ use crate::settings::outside::{LdapSettings, PASSWORD_KEY, READER_KEY, START_TLS
 
 /// The filter that matches every entry.
 pub(super) const ANY: &str = "(objectClass=*)";
+/// A search for this attribute returns only DNs.
+const NO_ATTRIBUTE: &str = "1.1";
 
 // These are result codes of RFC 4511.
 pub(super) const SUCCESS: u32 = 0;
 pub(super) const TOO_MANY: u32 = 4;
 pub(super) const NO_SUCH_OBJECT: u32 = 32;
 /// The server wants TLS.
-const NEEDS_TLS: [u32; 2] = [8, 13];
+const NEEDS_TLS: [u32; 2] = [8, NEEDS_CONFIDENTIALITY];
+const NEEDS_CONFIDENTIALITY: u32 = 13;
+/// The server is busy or unavailable.
+const AWAY: [u32; 2] = [51, 52];
 /// The server is busy, shuts down or has a fault of its own.
 const UNABLE: [u32; 6] = [1, 3, 11, 51, 52, 80];
 /// An entry is elsewhere, missing, misspelled or forbidden.
@@ -34,6 +40,8 @@ pub(super) struct Link<'a> {
     pub(super) settings: &'a LdapSettings,
     url: &'a str,
     ldap: Ldap,
+    /// Whether the previous question has met an outage. An answer that is too weak to begin one doesn't end it either.
+    was_down: bool,
     /// Dropping this task closes the connection.
     _driver: JoinSet<()>,
 }
@@ -47,7 +55,7 @@ impl<'a> Link<'a> {
         driver.spawn(erased(connection.drive().map(drop)));
         let has_tls = settings.starts_tls || url.starts_with("ldaps:");
         trail.push(("connect", format!("{url}, {}", if has_tls { "with a valid certificate" } else { "without TLS" })));
-        Ok(Self { settings, url, ldap, _driver: driver })
+        Ok(Self { settings, url, ldap, was_down: directory.is_down.load(Ordering::Relaxed), _driver: driver })
     }
 
     async fn bind(&self, step: &'static str, dn: &str, password: &str) -> Result<LdapResult, Failure> {
@@ -75,11 +83,28 @@ impl<'a> Link<'a> {
         let result = self.bind("password", dn, password).await?;
         let reason = format!("{dn} is refused: {}", shown(&result));
         if UNABLE.contains(&result.rc) {
-            return Err(Cause::Undecided.at("password", reason, "look into the directory's log"));
+            let cause = if self.was_down && AWAY.contains(&result.rc) { Cause::Outage } else { Cause::Undecided };
+            return Err(cause.at("password", reason, "look into the directory's log"));
         } else if result.rc != SUCCESS {
             return Err(Cause::Refused.at("password", reason, "check the password, and whether the account is locked"));
         }
         trail.push(("password", "it is right".to_owned()));
+        Ok(())
+    }
+
+    /// Finds out without any account whether the server works. A hanging one still accepts connections, so it takes an
+    /// answer to show that. A refusal is one too, because many servers refuse every anonymous request.
+    pub(super) async fn probe(&self) -> Result<(), Failure> {
+        let mut ldap = self.ldap.clone();
+        let search = ldap.search("", Scope::Base, ANY, vec![NO_ATTRIBUTE]);
+        let SearchResult(_, result) = within(self.settings, self.url, "search", search).await?;
+        if AWAY.contains(&result.rc) {
+            let reason = format!("{} answers: {}", self.url, shown(&result));
+            return Err(Cause::Outage.at("search", reason, "look into the directory's log"));
+        } else if self.was_down && result.rc == NEEDS_CONFIDENTIALITY {
+            // The step is that of the login which has failed for the same reason.
+            with_enough_tls("password", result)?;
+        }
         Ok(())
     }
 
@@ -107,8 +132,7 @@ impl<'a> Link<'a> {
         scope: Scope,
         filter: &str,
     ) -> Result<(Vec<Entry>, LdapResult), Failure> {
-        // The attribute `1.1` stands for none.
-        self.search(step, base, scope, filter, vec!["1.1"]).await
+        self.search(step, base, scope, filter, vec![NO_ATTRIBUTE]).await
     }
 
     pub(super) async fn close(self) {
