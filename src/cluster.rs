@@ -194,7 +194,7 @@ impl Cluster {
         let note = move |address: &str, result| {
             registry.note_pulse(ownership::hash(address), result, clock.now_ms());
             if let Some(links::Link::Answers(pulse)) = peers.links.get(address) {
-                registry.hearing().unchecked.note_pulse(&pulse.unchecked, clock.now_ms());
+                registry.hearing().unchecked.note_pulse(address, &pulse.unchecked, &pulse.pending, clock.now_ms());
             }
         };
         self.peers.clone().watch_links(Arc::new(note)).await;

@@ -61,6 +61,11 @@ impl Confirmations {
         (known.digest == guess.digest && now_ms < known.at_ms + FALLBACK_MS).then(|| known.clone())
     }
 
+    /// Whether the directory's latest answer to this guess was a refusal, however long ago.
+    pub(crate) fn was_refused(&self, guess: &Guess, now_ms: u64) -> bool {
+        self.wrong.verdict(guess, now_ms) == Some(Verdict::Wrong)
+    }
+
     /// Returns a refusal for which the directory need not be asked.
     pub(crate) fn refusal(&self, guess: &Guess, now_ms: u64) -> Option<Verdict> {
         self.wrong.verdict(guess, now_ms).filter(|verdict| match verdict {

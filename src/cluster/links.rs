@@ -45,6 +45,8 @@ pub(crate) struct Pulse {
     pub(crate) guarded: Option<u8>,
     /// The hash of each instance whose heartbeat it could not check, and that heartbeat's age in ms (`registry::unchecked`).
     pub(crate) unchecked: Vec<(u64, u64)>,
+    /// The same for the heartbeats that it is still checking.
+    pub(crate) pending: Vec<(u64, u64)>,
 }
 
 /// The result of the latest question to a peer.

@@ -83,7 +83,11 @@ impl Grpc {
         {
             for record in request.instance.iter().chain(request.instances.iter().flatten()) {
                 let key = key_of(request.service(), record, true);
-                beats::pause(&self.app, &service, (&key.cluster, &key.ip, key.port), Search::InCluster);
+                if let Some(pause) =
+                    beats::pause(&self.app, &service, (&key.cluster, &key.ip, key.port), Search::InCluster)
+                {
+                    pause.keep();
+                }
             }
         }
     }

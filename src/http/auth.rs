@@ -12,22 +12,19 @@ pub mod session;
 pub mod users;
 
 use std::borrow::Cow;
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::AUTHORIZATION;
-use tokio::time::timeout;
 
 use super::call::{Call, Caller};
 use super::cors::{self, ACCESS_TOKEN};
 use super::ns::instance;
 use super::params::Params;
 use super::reply::Reply;
-use crate::api::accounts::directory::claim::Claim;
-use crate::api::accounts::{Checked, Purpose};
+use crate::api::accounts::Checked;
+use crate::api::accounts::directory::claim::{self, Claim};
 use crate::api::admit::{Admitted, Credentials, Denial, Need};
 use crate::api::current::{self, Standing};
 use crate::api::{self, App, accounts};
@@ -44,8 +41,6 @@ const BEARER: &[u8] = b"Bearer ";
 /// The start of an `Authorization` header that carries a name and a password, as Prometheus sends it. `NAME:PASSWORD`
 /// follows in Base64.
 const BASIC: &[u8] = b"Basic ";
-/// After this time, a heartbeat counts as unchecked. Its client may hang up before a silent directory has timed out.
-const BEAT_PATIENCE: Duration = Duration::from_millis(1_200);
 
 /// Has a request admitted without waiting. After a denial, call [`admit_slowly`].
 #[inline]
@@ -87,8 +82,10 @@ pub(super) async fn admit_slowly(
     first: Result<Admitted, Denial>,
     is_agreed: bool,
 ) -> Result<Admitted, Reply> {
-    if first == Err(Denial::Token(token::TokenError::Expired)) {
-        instance::pause(call, Claim::ExpiredToken(&token_of(call).unwrap_or_default()));
+    if first == Err(Denial::Token(token::TokenError::Expired))
+        && let Some(pause) = instance::pause(call, Claim::ExpiredToken(&token_of(call).unwrap_or_default()))
+    {
+        pause.keep();
     }
     let (access, is_member) = (call.route.access, call.app.has_group());
     let may_be_new =
@@ -126,12 +123,7 @@ async fn try_password(
         return Ok(decision);
     };
     let attempt = call.app.auth.attempt(call, &user, &password);
-    let mut check = pin!(accounts::log_in(call.app, &attempt, call.peer, Purpose::Request));
-    let early = timeout(BEAT_PATIENCE, &mut check).await;
-    if !matches!(early, Ok(Ok(_))) {
-        instance::pause(call, Claim::Name(&user));
-    }
-    let checked = if let Ok(checked) = early { checked } else { check.await };
+    let checked = claim::check_password(call.app, attempt, call.peer, |claim| instance::pause(call, claim)).await;
     match checked {
         Ok(Checked::Right(proof)) => Ok(admit_with(call, access, || Credentials::Login(proof.login))),
         Ok(Checked::Wrong) => Ok(decision),

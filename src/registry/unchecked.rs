@@ -3,6 +3,9 @@
 //! Such a heartbeat only keeps the timeout of its instance from running. It is no sign of life, so it heals nothing and
 //! is never replicated as one. A member lists those that it has received in its pulse, because each member expires
 //! instances by itself.
+//!
+//! While a slow directory is still asked, a heartbeat is *pending*. It pauses the timeout only until the answer comes, so
+//! one whose password is refused has paused nothing. Each pulse lists all that are pending, and replaces the earlier list.
 
 use foldhash::HashMap;
 use parking_lot::RwLock;
@@ -13,12 +16,18 @@ pub(crate) const MAX_PAUSE_MS: u64 = 24 * 3_600_000;
 const IN_PULSE_MS: u64 = 5_000;
 const MAX_IN_PULSE: usize = 10_000;
 
-/// The time of the latest unchecked heartbeat of each instance, by the [hash](super::digest::of_key) of its key.
+/// Unchecked heartbeats, by the [hash](super::digest::of_key) of their instance's key.
 #[derive(Default)]
 pub(crate) struct Unchecked {
+    /// The time of each instance's latest one.
     at_any_member: RwLock<HashMap<u64, u64>>,
-    /// Only these go into the pulse. Two members would otherwise tell each other of the same heartbeat for ever.
-    at_this_node: RwLock<HashMap<u64, u64>>,
+    /// Only these go into the pulse. Two members would otherwise tell each other of the same heartbeat for ever. Each has
+    /// its time, and the time at which it was noted.
+    at_this_node: RwLock<HashMap<u64, (u64, u64)>>,
+    /// The times of each instance's pending ones.
+    pending_here: RwLock<HashMap<u64, Vec<u64>>>,
+    /// The time of each instance's latest pending one, by the address of the member that has it.
+    pending_at_peers: RwLock<HashMap<String, HashMap<u64, u64>>>,
 }
 
 fn note_in(times: &mut HashMap<u64, u64>, hash: u64, at_ms: u64) {
@@ -30,28 +39,70 @@ fn note_in(times: &mut HashMap<u64, u64>, hash: u64, at_ms: u64) {
 }
 
 impl Unchecked {
-    pub(crate) fn note(&self, hash: u64, now_ms: u64) {
-        note_in(&mut self.at_any_member.write(), hash, now_ms);
-        note_in(&mut self.at_this_node.write(), hash, now_ms);
+    /// Notes a heartbeat that has come at `at_ms`.
+    pub(crate) fn note(&self, hash: u64, at_ms: u64, now_ms: u64) {
+        note_in(&mut self.at_any_member.write(), hash, at_ms);
+        let mut own = self.at_this_node.write();
+        let latest_ms = own.get(&hash).map_or(at_ms, |(known_ms, _)| at_ms.max(*known_ms));
+        own.insert(hash, (latest_ms, now_ms));
+    }
+
+    pub(crate) fn add_pending(&self, hash: u64, at_ms: u64) {
+        self.pending_here.write().entry(hash).or_default().push(at_ms);
+    }
+
+    pub(crate) fn remove_pending(&self, hash: u64, at_ms: u64) {
+        let mut pending = self.pending_here.write();
+        let Some(times) = pending.get_mut(&hash) else { return };
+        if let Some(index) = times.iter().position(|known_ms| *known_ms == at_ms) {
+            times.swap_remove(index);
+        }
+        if times.is_empty() {
+            pending.remove(&hash);
+        }
     }
 
     /// Returns the hashes for this member's pulse, each with the age of its heartbeat in ms.
     pub(crate) fn for_pulse(&self, now_ms: u64) -> Vec<(u64, u64)> {
         let mut own = self.at_this_node.write();
-        own.retain(|_, at_ms| now_ms < *at_ms + IN_PULSE_MS);
-        own.iter().take(MAX_IN_PULSE).map(|(hash, at_ms)| (*hash, now_ms.saturating_sub(*at_ms))).collect()
+        own.retain(|_, (_, noted_ms)| now_ms < *noted_ms + IN_PULSE_MS);
+        own.iter().take(MAX_IN_PULSE).map(|(hash, (at_ms, _))| (*hash, now_ms.saturating_sub(*at_ms))).collect()
     }
 
-    pub(crate) fn note_pulse(&self, listed: &[(u64, u64)], now_ms: u64) {
+    /// Like [`for_pulse`](Self::for_pulse), for the pending heartbeats. Call this first, so that one which is noted
+    /// meanwhile is in either list.
+    pub(crate) fn pending_for_pulse(&self, now_ms: u64) -> Vec<(u64, u64)> {
+        let pending = self.pending_here.read();
+        let latest =
+            pending.iter().filter_map(|(hash, times)| Some((*hash, now_ms.saturating_sub(*times.iter().max()?))));
+        latest.take(MAX_IN_PULSE).collect()
+    }
+
+    pub(crate) fn note_pulse(&self, peer: &str, listed: &[(u64, u64)], pending: &[(u64, u64)], now_ms: u64) {
         for (hash, age_ms) in listed {
             note_in(&mut self.at_any_member.write(), *hash, now_ms.saturating_sub(*age_ms));
+        }
+        let mut at_peers = self.pending_at_peers.write();
+        if pending.is_empty() {
+            at_peers.remove(peer);
+        } else {
+            let times = pending.iter().map(|(hash, age_ms)| (*hash, now_ms.saturating_sub(*age_ms)));
+            at_peers.insert(peer.to_owned(), times.collect());
         }
     }
 
     /// Returns the time from which the timeout of an instance runs, if it would otherwise run from `silent_from_ms`.
     pub(super) fn paused_until_ms(&self, hash: impl FnOnce() -> u64, silent_from_ms: u64) -> u64 {
-        let times = self.at_any_member.read();
-        let at_ms = if times.is_empty() { None } else { times.get(&hash()).copied() };
+        let here = self.pending_here.read();
+        let at_peers = self.pending_at_peers.read();
+        let noted = self.at_any_member.read();
+        if noted.is_empty() && here.is_empty() && at_peers.is_empty() {
+            return silent_from_ms;
+        }
+        let hash = hash();
+        let pending =
+            here.get(&hash).into_iter().flatten().chain(at_peers.values().filter_map(|times| times.get(&hash)));
+        let at_ms = pending.chain(noted.get(&hash)).copied().max();
         at_ms.unwrap_or(0).clamp(silent_from_ms, silent_from_ms.saturating_add(MAX_PAUSE_MS))
     }
 }
@@ -64,13 +115,33 @@ mod tests {
     fn a_pause_is_for_one_instance_lasts_a_day_and_is_not_passed_on_twice() {
         let member = Unchecked::default();
         let peer = Unchecked::default();
-        member.note(1, 500);
-        peer.note_pulse(&member.for_pulse(600), 9_000);
+        member.note(1, 500, 500);
+        peer.note_pulse("a", &member.for_pulse(600), &[], 9_000);
         assert_eq!([1, 2].map(|hash| peer.paused_until_ms(|| hash, 100)), [8_900, 100]);
         assert_eq!(peer.for_pulse(9_000), []);
         assert_eq!(member.for_pulse(500 + IN_PULSE_MS), []);
         assert_eq!(member.paused_until_ms(|| 1, 700), 700);
-        member.note(1, 2 * MAX_PAUSE_MS);
+        member.note(1, 2 * MAX_PAUSE_MS, 2 * MAX_PAUSE_MS);
         assert_eq!(member.paused_until_ms(|| 1, 100), 100 + MAX_PAUSE_MS);
+    }
+
+    #[test]
+    fn a_pending_heartbeat_pauses_at_all_members_until_it_is_removed_or_noted() {
+        let member = Unchecked::default();
+        let peer = Unchecked::default();
+        let paused_until_ms = || {
+            peer.note_pulse("a", &member.for_pulse(20_000), &member.pending_for_pulse(20_000), 20_000);
+            peer.note_pulse("b", &[], &[], 20_000);
+            [&member, &peer].map(|node| node.paused_until_ms(|| 1, 100))
+        };
+        for at_ms in [500, 900, 900] {
+            member.add_pending(1, at_ms);
+        }
+        for (at_ms, left_ms) in [(900, 900), (900, 500), (500, 100)] {
+            member.remove_pending(1, at_ms);
+            assert_eq!(paused_until_ms(), [left_ms; 2]);
+        }
+        member.note(1, 700, 20_000);
+        assert_eq!(paused_until_ms(), [700; 2], "the answer came late, and the time is that of the heartbeat");
     }
 }

@@ -2,8 +2,10 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
+import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Transform } from "node:stream";
 import { becomes } from "../console/until.mjs";
 
 export const BASE = "dc=example,dc=org";
@@ -32,18 +34,21 @@ export function certified() {
   return { folder, certificate: join(folder, "pem"), key: join(folder, "key") };
 }
 
-/** Starts a directory that ends with the test. Like many others, it takes an empty password for an anonymous bind. */
-export async function startDirectory(t, { hasTls = true, entries = ENTRIES, access = "" } = {}) {
+/**
+ * Starts a directory that ends with the test. Like many others, it takes an empty password for an anonymous bind.
+ * `rules` hold for the whole server. A second one that runs at the same time needs another `host`.
+ */
+export async function startDirectory(t, { hasTls = true, entries = ENTRIES, access = "", rules = "", host = "127.0.0.1" } = {}) {
   const { folder, certificate, key } = certified();
   writeFileSync(join(folder, "conf"), [
     ...["core", "cosine", "nis", "inetorgperson"].map((schema) => `include /etc/ldap/schema/${schema}.schema`),
-    "modulepath /usr/lib/ldap", "moduleload back_mdb", "moduleload memberof", "allow bind_anon_dn",
+    "modulepath /usr/lib/ldap", "moduleload back_mdb", "moduleload memberof", "allow bind_anon_dn", rules,
     ...(hasTls ? [`TLSCertificateFile ${certificate}`, `TLSCertificateKeyFile ${key}`] : []),
     "database mdb", `suffix ${BASE}`, `rootdn ${ROOT[2]}`, `rootpw ${ROOT[4]}`, `directory ${folder}`, access, "overlay memberof", "",
   ].join("\n"));
   // Neither nodes nor outgoing connections take these ports, and files of tests that run at once get different ones.
   const port = 30_000 + (process.pid % 1_300) * 2;
-  const url = `ldap://127.0.0.1:${port}`;
+  const url = `ldap://${host}:${port}`;
   let slapd;
   const directory = {
     port,
@@ -56,7 +61,7 @@ export async function startDirectory(t, { hasTls = true, entries = ENTRIES, acce
       "nacre.auth.ldap.roles": `ROLE_ADMIN:${groupOf("admins")}; shop:${groupOf("shop")}; shop:${groupOf("unix")}`,
     },
     async start() {
-      const addresses = hasTls ? `${url} ldaps://127.0.0.1:${port + 1}` : url;
+      const addresses = hasTls ? `${url} ldaps://${host}:${port + 1}` : url;
       slapd = spawn("/usr/sbin/slapd", ["-d", "0", "-f", join(folder, "conf"), "-h", addresses], { stdio: "ignore" });
       await becomes(() => spawnSync("ldapwhoami", [...ROOT, "-H", url]).status, 0);
     },
@@ -71,4 +76,18 @@ export async function startDirectory(t, { hasTls = true, entries = ENTRIES, acce
   await directory.start();
   directory.apply(entries.join("\n\n"));
   return directory;
+}
+
+/**
+ * Starts a relay to a directory, and returns its URL. `alter` gets each piece of an answer, may change it or take its
+ * time, and returns it.
+ */
+export async function startRelay(t, directory, alter) {
+  const relay = net.createServer((near) => {
+    const altered = new Transform({ transform: async (piece, _, done) => done(null, await alter(piece)) });
+    near.on("error", () => {}).pipe(net.connect(directory.port, "127.0.0.1").on("error", () => {})).pipe(altered).pipe(near);
+  });
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  t.after(() => relay.close());
+  return `ldap://127.0.0.1:${relay.address().port}`;
 }

@@ -87,6 +87,11 @@ pub(super) fn users_named(app: &App, name: &str) -> Vec<Arc<str>> {
     users.filter(|user| user.strip_prefix(LDAP_PREFIX).is_some_and(|known| folded(known) == name)).collect()
 }
 
+fn guess_of(app: &App, attempt: &Attempt) -> Guess {
+    let digest = app.auth.passwords.digest_of(&[&attempt.password]);
+    Guess { user: folded(&attempt.user), digest, source: attempt.source }
+}
+
 /// One password on its way to the directory.
 #[derive(Clone)]
 struct Question {
@@ -114,8 +119,7 @@ pub(super) async fn check(
         return Ok(Checked::Wrong);
     }
     let name = directory.spelled(&attempt.user);
-    let digest = app.auth.passwords.digest_of(&[&attempt.password]);
-    let guess = Guess { user: folded(&name), digest, source: attempt.source };
+    let guess = guess_of(app, attempt);
     let arrived_ms = app.clock.now_ms();
     let has_fallback = shared(app).memory.lock().arrive(&name, &guess, arrived_ms);
     let question =

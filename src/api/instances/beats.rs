@@ -135,12 +135,33 @@ pub(crate) fn beat(
     Some(heard)
 }
 
-/// Pauses the timeout of the instance that an unchecked heartbeat names, and changes nothing else.
-pub(crate) fn pause(app: &App, Pausable(key): &Pausable, place: Place<'_>, search: Search) {
-    if let Some(service) = app.registry.find_service(key)
-        && let Some(slot) = target(&app.registry, &service, place, search)
-    {
-        app.registry.hearing().unchecked.note(digest::of_key(&slot.key(key)), app.clock.now_ms());
+/// Pauses the timeout of the instance that an unchecked heartbeat names, and changes nothing else. The pause is undone
+/// unless it is [kept](Pause::keep).
+pub(crate) fn pause(app: &Arc<App>, Pausable(key): &Pausable, place: Place<'_>, search: Search) -> Option<Pause> {
+    let service = app.registry.find_service(key)?;
+    let slot = target(&app.registry, &service, place, search)?;
+    let pause = Pause { app: app.clone(), hash: digest::of_key(&slot.key(key)), at_ms: app.clock.now_ms() };
+    app.registry.hearing().unchecked.add_pending(pause.hash, pause.at_ms);
+    Some(pause)
+}
+
+/// A pending heartbeat (`registry::unchecked`).
+#[must_use]
+pub(crate) struct Pause {
+    app: Arc<App>,
+    hash: u64,
+    at_ms: u64,
+}
+
+impl Pause {
+    pub(crate) fn keep(self) {
+        self.app.registry.hearing().unchecked.note(self.hash, self.at_ms, self.app.clock.now_ms());
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        self.app.registry.hearing().unchecked.remove_pending(self.hash, self.at_ms);
     }
 }
 

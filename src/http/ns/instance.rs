@@ -287,14 +287,15 @@ pub(in crate::http) fn hear<'c>(
 }
 
 /// Lets a refused request pause a timeout if it is a heartbeat, see [`instances::beats::pause`].
-pub(in crate::http) fn pause(call: &Call<'_>, claim: Claim<'_>) {
+pub(in crate::http) fn pause(call: &Call<'_>, claim: Claim<'_>) -> Option<instances::beats::Pause> {
     if call.is_beat()
         && let Executor::Owner(service) | Executor::OwnerIfEphemeral(service) = call.route.executor
         && let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service)
         && let Some(service) = claim.on(call.app, named.key())
     {
-        instances::beats::pause(call.app, &service, (&cluster, &ip, port), call.search());
+        return instances::beats::pause(call.app, &service, (&cluster, &ip, port), call.search());
     }
+    None
 }
 
 /// Returns the time between two heartbeats in ms, for instances whose metadata set no other time. An operator can
