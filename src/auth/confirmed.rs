@@ -28,6 +28,12 @@ pub(crate) struct Confirmed {
     digest: u64,
 }
 
+impl Confirmed {
+    fn fits(&self, guess: &Guess, now_ms: u64) -> bool {
+        self.digest == guess.digest && now_ms < self.at_ms + FALLBACK_MS
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Confirmations {
     /// The confirmed passwords by the name as it was typed. Two spellings can be two users, and two names one user.
@@ -57,8 +63,13 @@ impl Confirmations {
     }
 
     pub(crate) fn confirmed(&self, name: &str, guess: &Guess, now_ms: u64) -> Option<Confirmed> {
-        let known = self.confirmed.get(name)?;
-        (known.digest == guess.digest && now_ms < known.at_ms + FALLBACK_MS).then(|| known.clone())
+        self.confirmed.get(name).filter(|known| known.fits(guess, now_ms)).cloned()
+    }
+
+    /// Returns the login that this password has last given to a stored user, by any spelling of the name.
+    pub(crate) fn login_with(&self, user: &str, guess: &Guess, now_ms: u64) -> Option<Login> {
+        let fitting = self.confirmed.values().filter(|known| *known.login.user == *user && known.fits(guess, now_ms));
+        fitting.max_by_key(|known| known.at_ms).map(|known| known.login.clone())
     }
 
     /// Whether the directory's latest answer to this guess was a refusal, however long ago.

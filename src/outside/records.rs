@@ -1,7 +1,8 @@
 //! Decides what the answer of a directory changes in the stored record of its user.
 //!
 //! Tokens belong to an entry, and not to its name. If the name leads to an entry with another id, that is either a new
-//! person or the same one in a restored directory. Only a login with that entry's password hands the user over to it.
+//! person, or the same one on a second server or in a restored directory. Only a login with that entry's password hands
+//! the user over to it. The tokens stay if that is also the password of the earlier entry, and if they gain no role.
 
 use super::Person;
 use crate::auth::digest;
@@ -12,9 +13,12 @@ pub(crate) fn other_entry<'r>(record: &'r Outsider, person: &Person) -> Option<&
     record.entry.as_ref().filter(|entry| entry.id != person.subject)
 }
 
-/// Returns the record after `person` has shown their password. The tokens of another entry end.
-pub(crate) fn after_login(mut record: Outsider, person: &Person) -> Outsider {
-    if other_entry(&record, person).is_some() {
+/// Returns the record after `person` has shown their password, which `is_confirmed` if the record's tokens were issued for
+/// the same one. The tokens of another person end.
+pub(crate) fn after_login(mut record: Outsider, person: &Person, is_confirmed: bool) -> Outsider {
+    // Each member remembers passwords by itself, so only the record tells this one that another has seen the person leave.
+    let is_same_person = |owner: &Entry| is_confirmed && record.roles.is_some() && person.roles.is_subset(&owner.roles);
+    if other_entry(&record, person).is_some_and(|owner| !is_same_person(owner)) {
         // The new salt is not random, so that two members agree on it.
         record.salt = digest(&format!("{} {}", record.salt, person.subject));
     }
@@ -27,7 +31,7 @@ pub(crate) fn after_review(record: Outsider, person: Option<&Person>) -> Outside
     let Some(person) = person else { return Outsider { roles: None, ..record } };
     match other_entry(&record, person) {
         Some(owner) => Outsider { roles: Some(&owner.roles & &person.roles), ..record },
-        None => after_login(record, person),
+        None => after_login(record, person, false),
     }
 }
 
@@ -35,15 +39,35 @@ pub(crate) fn after_review(record: Outsider, person: Option<&Person>) -> Outside
 mod tests {
     use super::*;
 
+    fn person(id: &str, roles: &str) -> Person {
+        Person { name: "ann".into(), subject: digest(id), roles: roles.split_whitespace().map(str::to_owned).collect() }
+    }
+
+    #[test]
+    fn a_new_id_keeps_the_tokens_with_the_same_password_and_no_further_role() {
+        let first = after_login(Outsider::read("!outside salt \tmember").unwrap(), &person("first", "a b"), false);
+        let gone = after_review(first.clone(), None);
+        let reviewed = after_review(first.clone(), Some(&person("second", "a b admin")));
+        for (record, roles, is_confirmed, keeps_tokens) in [
+            (&first, "a b", true, true),
+            (&first, "a", true, true),
+            (&first, "a b", false, false),
+            (&first, "a admin", true, false),
+            (&gone, "a b", true, false),
+            (&reviewed, "a b", true, true),
+            (&reviewed, "a b admin", true, false),
+        ] {
+            let second = person("second", roles);
+            let after = after_login(record.clone(), &second, is_confirmed);
+            assert_eq!(after.salt == "salt", keeps_tokens, "{record:?}, {roles}, {is_confirmed}");
+            assert_eq!((other_entry(&after, &second), after.roles.as_ref()), (None, Some(&second.roles)));
+        }
+    }
+
     #[test]
     fn another_entry_gives_earlier_tokens_no_role_and_only_its_login_ends_them() {
-        let person = |id: &str, roles: &str| Person {
-            name: "ann".into(),
-            subject: digest(id),
-            roles: roles.split_whitespace().map(str::to_owned).collect(),
-        };
         let without_id = Outsider::read("!outside salt \tmember\ta").unwrap();
-        assert_eq!(after_login(without_id.clone(), &person("first", "a")).salt, "salt");
+        assert_eq!(after_login(without_id.clone(), &person("first", "a"), false).salt, "salt");
         let mut record = without_id;
         for (found, roles) in [
             (Some(person("first", "a b")), "[a b]"),
@@ -54,9 +78,9 @@ mod tests {
             record = Outsider::read(&after_review(record, found.as_ref()).stored().0).unwrap();
             assert_eq!((&*record.salt, &*record.shown_roles()), ("salt", roles));
         }
-        let second = after_login(record.clone(), &person("second", "a b admin"));
+        let second = after_login(record.clone(), &person("second", "a b admin"), false);
         assert_eq!(second.shown_roles(), "[a admin b]");
         assert!(!record.loses_nothing_in(&second));
-        assert_ne!(after_login(second, &person("first", "a")).salt, "salt", "ended tokens don't come back");
+        assert_ne!(after_login(second, &person("first", "a"), false).salt, "salt", "ended tokens don't come back");
     }
 }

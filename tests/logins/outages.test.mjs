@@ -60,6 +60,32 @@ test("a directory that is restored step by step with new ids ends no token", asy
   await becomes(() => reads(node, login), 403);
   directory.apply(ENTRIES.filter(isGroup).join("\n\n"));
   await becomes(() => reads(node, login), 200);
+  assert.deepEqual([(await logIn(node, "bob")).tokenTtl, await reads(node, login)], [18_000, 200]);
+});
+
+test("a second server with other ids ends only the tokens of those whose password or rights are new", async (t) => {
+  const first = await startDirectory(t);
+  const second = await startDirectory(t, { host: "127.0.0.2" });
+  const urls = [first, second].map(({ properties }) => properties["nacos.core.auth.ldap.url"]);
+  const node = await startNode(t, { ...first.properties, "nacos.core.auth.ldap.url": urls.join(",") });
+  await permit(node, "shop");
+  const logins = await Promise.all(["ann", "bob", "joe", "张三"].map((name) => logIn(node, name)));
+  const statuses = () => Promise.all(logins.map((login) => reads(node, login)));
+  second.change(dnOf("bob"), "replace", "userPassword", "of-another-bob");
+  second.change(groupOf("admins"), "add", "member", dnOf("joe"));
+  first.remove("张三");
+  assert.equal((await logIn(node, "张三")).status, 403);
+  // The node doesn't ask again about a refused password for 3 s.
+  await sleep(3_000);
+  await first.stop();
+  for (const login of [["ANN", "secret-of-ann"], ["bob", "of-another-bob"], ["joe"], ["张三"]]) {
+    assert.equal(await reads(node, await logIn(node, ...login)), 200);
+  }
+  assert.deepEqual(await statuses(), [200, 403, 403, 403]);
+  await second.stop();
+  await first.start();
+  for (const name of ["ann", "bob", "joe"]) assert.equal((await logIn(node, name)).tokenTtl, 18_000);
+  assert.deepEqual(await statuses(), [200, 403, 403, 403], "no ended token comes back");
 });
 
 test("a refused user is looked up again soon, also after a restart", async (t) => {

@@ -27,7 +27,7 @@ use crate::auth::confirmed::{Confirmations, Confirmed};
 use crate::auth::lockout::Guess;
 use crate::auth::password::{Attempt, Verdict};
 use crate::error::{Error, Result};
-use crate::model::account::outsider::LDAP_PREFIX;
+use crate::model::account::outsider::{LDAP_PREFIX, Outsider};
 use crate::net::turns::Turns;
 use crate::net::work_queue::{permit, stopping};
 use crate::os::task::erased;
@@ -203,14 +203,21 @@ impl Question {
         *shared(app).latency.lock() = begun.elapsed();
         let settings = app.registry.settings();
         let choose = || user_names::of_directory(settings, name, &person);
-        let update = |record| records::after_login(record, &person);
         let user = choose();
+        let earlier = memory.lock().login_with(&user, guess, app.clock.now_ms());
+        let update = |record: Outsider| {
+            let is_confirmed = earlier == Some(Login::with(&user, &record.stored().0));
+            records::after_login(record, &person, is_confirmed)
+        };
         if let Some(before) = settings.outsider(&user) {
-            if records::other_entry(&before, &person).is_some() {
+            let after = update(before.clone());
+            if after.salt != before.salt {
                 tracing::warn!(user, "another entry has this name now; earlier tokens end, but granted roles stay");
+            } else if records::other_entry(&before, &person).is_some() {
+                tracing::info!(user, "this entry has another id now, but the same password; its tokens stay valid");
             }
             // While the loss of a right can't be stored, a fallback would prolong that right.
-            if !before.loses_nothing_in(&update(before.clone())) {
+            if !before.loses_nothing_in(&after) {
                 memory.lock().forget(&user);
             }
         }
