@@ -92,6 +92,9 @@ test("memberUid names people by their uid, whatever they log in with", async (t)
   const logins = [await logIn(node, "joseph", "secret-of-joe"), await logIn(node, "joe", "other")];
   assert.deepEqual(logins.map(({ username }) => username), ["LDAP_Joseph", "LDAP_joe"]);
   assert.deepEqual(await Promise.all(logins.map((login) => reads(node, login))), [200, 403]);
+  const properties = { ...directory.properties, "nacos.core.auth.ldap.filter.prefix": "cn" };
+  assert.match((await user(node, ["try", "joe"], properties)).text, /memberUid +the entry shows no uid/);
+  assert.doesNotMatch((await user(node, ["try", "joseph"], properties)).text, /no uid/);
 });
 
 test("a token follows its entry, gains nothing from the next holder of its name, and ends with that login", async (t) => {

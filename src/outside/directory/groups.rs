@@ -52,6 +52,11 @@ pub(super) async fn roles(
             trail.push((STEP, finding));
         }
     }
+    let lacks_role = link.settings.roles.iter().any(|pair| !roles.contains(&pair.role));
+    if lacks_role && entry.unix_names().is_empty() && link.settings.group_filter.to_lowercase().contains(BY_UID) {
+        let finding = "the entry shows no uid, so no group can list it here; give it a uid that may be read";
+        trail.push(("memberUid", finding.to_owned()));
+    }
     Ok(roles)
 }
 
