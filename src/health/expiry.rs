@@ -143,6 +143,11 @@ impl Expiry {
             Life::Heard => {}
         }
         let mut next = signs.due_ms(case) - 1;
+        // After a refusal, the instance may be overdue at once. By then, a member must know of any accepted heartbeat.
+        if signs.is_pending() {
+            let again_ms = next.saturating_add(1).min(now_ms + AGAIN_MS);
+            return if self.member.is_some() { Action::Ask(again_ms) } else { Action::Wait(again_ms) };
+        }
         // A pulse doesn't say whether the client of a restored instance is back, and no peer will report that unasked.
         if signs.member().is_some_and(|node| self.is_peer(node))
             && (slot.is_presumed_dead() || !registry.is_heard(service, slot))

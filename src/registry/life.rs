@@ -66,6 +66,8 @@ pub(crate) struct Signs {
     heard_ms: u64,
     /// The time from which the silence counts. It is later than `heard_ms` if this node couldn't listen in between.
     silent_from_ms: u64,
+    /// Whether `silent_from_ms` may move back, because a heartbeat is [pending](super::unchecked).
+    is_pending: bool,
     /// The end of the latest time in which clients may have been unable to reach this node.
     excused_ms: u64,
     /// Since when this member has been cut off from the majority.
@@ -121,6 +123,10 @@ impl Timeouts {
 impl Signs {
     pub(crate) fn member(&self) -> Option<u32> {
         self.member
+    }
+
+    pub(crate) fn is_pending(&self) -> bool {
+        self.is_pending
     }
 
     pub(crate) fn is_cut_off(&self) -> bool {
@@ -241,13 +247,19 @@ impl Registry {
         let (member, timeout_ms) = slot.with(|known| (member_of(known), known.beat_timeout_ms()));
         let hash = || digest::of_pair(service.number(), slot.address());
         let isolation = &self.hearing.isolation;
+        let pending_ms = self.hearing.unchecked.pending_ms(hash);
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
             is_shared: member.is_some() && self.leases.is_shared(hash),
             timeout_ms,
             heard_ms: service.heard_ms(slot),
-            silent_from_ms: self.hearing.unchecked.paused_until_ms(hash, self.silent_from_ms(service, slot)),
+            silent_from_ms: self.hearing.unchecked.paused_until_ms(
+                hash,
+                pending_ms,
+                self.silent_from_ms(service, slot),
+            ),
+            is_pending: pending_ms.is_some(),
             excused_ms: self.hearing.excused_ms().max(self.hearing.cut_until_ms()),
             cut_since_ms: self.hearing.cut_since_ms(now_ms),
             quiet_ms: if slot.is_remote() && !slot.is_spared() { isolation.quiet_ms(service, now_ms) } else { None },

@@ -91,19 +91,24 @@ impl Unchecked {
         }
     }
 
-    /// Returns the time from which the timeout of an instance runs, if it would otherwise run from `silent_from_ms`.
-    pub(super) fn paused_until_ms(&self, hash: impl FnOnce() -> u64, silent_from_ms: u64) -> u64 {
+    /// Returns the time of an instance's latest pending heartbeat at any member.
+    pub(super) fn pending_ms(&self, hash: impl Fn() -> u64) -> Option<u64> {
         let here = self.pending_here.read();
-        let at_peers = self.pending_at_peers.read();
-        let noted = self.at_any_member.read();
-        if noted.is_empty() && here.is_empty() && at_peers.is_empty() {
-            return silent_from_ms;
-        }
-        let hash = hash();
-        let pending =
-            here.get(&hash).into_iter().flatten().chain(at_peers.values().filter_map(|times| times.get(&hash)));
-        let at_ms = pending.chain(noted.get(&hash)).copied().max();
-        at_ms.unwrap_or(0).clamp(silent_from_ms, silent_from_ms.saturating_add(MAX_PAUSE_MS))
+        let own_ms = if here.is_empty() { None } else { here.get(&hash()).and_then(|times| times.iter().max()) };
+        self.pending_at_peers.read().values().filter_map(|times| times.get(&hash())).chain(own_ms).max().copied()
+    }
+
+    /// Returns the time from which the timeout of an instance runs, if it would otherwise run from `silent_from_ms`. The
+    /// caller gets [`pending_ms`](Self::pending_ms) first, so that it can't miss a heartbeat that is noted meanwhile.
+    pub(super) fn paused_until_ms(
+        &self,
+        hash: impl FnOnce() -> u64,
+        pending_ms: Option<u64>,
+        silent_from_ms: u64,
+    ) -> u64 {
+        let times = self.at_any_member.read();
+        let at_ms = if times.is_empty() { None } else { times.get(&hash()).copied() };
+        at_ms.max(pending_ms).unwrap_or(0).clamp(silent_from_ms, silent_from_ms.saturating_add(MAX_PAUSE_MS))
     }
 }
 
@@ -117,12 +122,12 @@ mod tests {
         let peer = Unchecked::default();
         member.note(1, 500, 500);
         peer.note_pulse("a", &member.for_pulse(600), &[], 9_000);
-        assert_eq!([1, 2].map(|hash| peer.paused_until_ms(|| hash, 100)), [8_900, 100]);
+        assert_eq!([1, 2].map(|hash| peer.paused_until_ms(|| hash, None, 100)), [8_900, 100]);
         assert_eq!(peer.for_pulse(9_000), []);
         assert_eq!(member.for_pulse(500 + IN_PULSE_MS), []);
-        assert_eq!(member.paused_until_ms(|| 1, 700), 700);
+        assert_eq!(member.paused_until_ms(|| 1, None, 700), 700);
         member.note(1, 2 * MAX_PAUSE_MS, 2 * MAX_PAUSE_MS);
-        assert_eq!(member.paused_until_ms(|| 1, 100), 100 + MAX_PAUSE_MS);
+        assert_eq!(member.paused_until_ms(|| 1, None, 100), 100 + MAX_PAUSE_MS);
     }
 
     #[test]
@@ -132,7 +137,7 @@ mod tests {
         let paused_until_ms = || {
             peer.note_pulse("a", &member.for_pulse(20_000), &member.pending_for_pulse(20_000), 20_000);
             peer.note_pulse("b", &[], &[], 20_000);
-            [&member, &peer].map(|node| node.paused_until_ms(|| 1, 100))
+            [&member, &peer].map(|node| node.paused_until_ms(|| 1, node.pending_ms(|| 1), 100))
         };
         for at_ms in [500, 900, 900] {
             member.add_pending(1, at_ms);

@@ -77,7 +77,10 @@ for (const size of [1, 3]) {
     const nodes = size === 1 ? [await startNode(t, properties)] : await startMembers(t, properties);
     await permit(nodes[0], "shop");
     await logIn(nodes[0], "bob");
+    const metadata = "preserved.heart.beat.timeout=99000,preserved.ip.delete.timeout=99000";
     const instance = { serviceName: "DEFAULT_GROUP@@a", ip: "127.0.0.1", port: 1, ...BOB };
+    // Without a healthy instance, the protect threshold would show the other one as healthy.
+    await send(nodes[0], "POST ns/instance", { ...instance, port: 2, metadata });
     assert.equal((await send(nodes[0], "POST ns/instance", instance)).status, 200);
     const lists = () => Promise.all(nodes.map((node) => healthyPorts(node, "a")));
     // The sender hangs up before each answer, and has several heartbeats on their way at once.
@@ -86,10 +89,10 @@ for (const size of [1, 3]) {
     const timer = setInterval(() => fetch(target, { method: "PUT", signal: AbortSignal.timeout(2_000) }).catch(() => {}), 1_000);
     t.after(() => clearInterval(timer));
     await sleep(8_500);
-    assert.deepEqual(await lists(), nodes.map(() => [1]), "the timeout of 15 s is over, but the directory has not answered");
-    // If the heartbeats before the refusal counted, the instance would stay healthy for 16 s more.
-    await sleep(11_000);
-    assert.deepEqual(await lists(), nodes.map(() => []));
+    assert.deepEqual(await lists(), nodes.map(() => [1, 2]), "the timeout of 15 s is over, but the directory has not answered");
+    // The refusal comes after 20 s. If any heartbeat counted, the instance would be healthy until 27 s or later.
+    await sleep(7_500);
+    assert.deepEqual(await lists(), nodes.map(() => [2]));
   });
 }
 
