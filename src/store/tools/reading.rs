@@ -60,6 +60,11 @@ pub(super) struct StoreContent {
 /// # Errors
 /// [`Error::Setup`] when there is no store or another version of nacre wrote it.
 pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
+    read_where(job, |_| true)
+}
+
+/// Like [`read`], but only the rows that are `wanted` are kept in memory.
+fn read_where(job: &Job<'_>, wanted: fn(&Row) -> bool) -> Result<StoreContent> {
     let (folder, dir) = (DataDir::at(&job.dir), job.dir.display());
     if !job.dir.is_dir() {
         return Err(Error::Setup(format!("{dir} is not a folder")));
@@ -77,7 +82,9 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
         let (mut rows, mut batch, mut read_rows) = (Rows::default(), Vec::new(), 0);
         let expected = wal::last_checkpoint(&job.dir).map(|checkpoint| checkpoint.rows);
         let mut take = |row| {
-            rows.apply(row);
+            if wanted(&row) {
+                rows.apply(row);
+            }
             read_rows += 1;
             if read_rows % PROGRESS_EVERY == 0 {
                 (job.progress)("reading rows", read_rows as u64, expected);
@@ -119,7 +126,9 @@ pub(crate) fn has_user(dir: &Path, name: &str) -> Result<bool> {
 
 /// Returns the stored settings, such as users and roles.
 pub(crate) fn settings(dir: &Path) -> Result<Vec<(SettingKey, Arc<Setting>)>> {
-    let rows = read(&Job { dir: dir.to_owned(), progress: &|_, _, _| {} })?.rows.0.into_values();
+    // The caller may run in the container of a large node, and share its memory limit.
+    let job = Job { dir: dir.to_owned(), progress: &|_, _, _| {} };
+    let rows = read_where(&job, |row| matches!(row, Row::Setting(..)))?.rows.0.into_values();
     Ok(rows.filter_map(|row| if let Row::Setting(key, setting) = row { Some((key, setting?)) } else { None }).collect())
 }
 
