@@ -72,7 +72,7 @@ for (const size of [1, 3]) {
   test(`at ${size} nodes, a heartbeat only pauses a timeout while a slow directory has not refused it`, async (t) => {
     const directory = await startDirectory(t);
     const isRefusal = (piece) => piece[codeAt(piece, BIND)] === 49;
-    const url = await startRelay(t, directory, (piece) => sleep(isRefusal(piece) ? 9_000 : 0, piece));
+    const url = await startRelay(t, directory, (piece) => sleep(isRefusal(piece) ? 10_000 : 0, piece));
     const properties = { ...directory.properties, [URL_KEY]: url, "nacos.core.auth.ldap.timeout": 20_000 };
     const nodes = size === 1 ? [await startNode(t, properties)] : await startMembers(t, properties);
     await permit(nodes[0], "shop");
@@ -88,10 +88,10 @@ for (const size of [1, 3]) {
     await sleep(10_000);
     const timer = setInterval(() => fetch(target, { method: "PUT", signal: AbortSignal.timeout(2_000) }).catch(() => {}), 1_000);
     t.after(() => clearInterval(timer));
-    await sleep(8_500);
-    assert.deepEqual(await lists(), nodes.map(() => [1, 2]), "the timeout of 15 s is over, but the directory has not answered");
-    // The refusal comes after 20 s. If any heartbeat counted, the instance would be healthy until 27 s or later.
     await sleep(7_500);
+    assert.deepEqual(await lists(), nodes.map(() => [1, 2]), "the timeout of 15 s is over, but the directory has not answered");
+    // The refusal comes after 21 s. If any heartbeat counted, the instance would be healthy until 27 s or later.
+    await sleep(8_500);
     assert.deepEqual(await lists(), nodes.map(() => [2]));
   });
 }
