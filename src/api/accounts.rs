@@ -297,7 +297,8 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
         let Some(before) = stored() else {
             return admitted.require_current().and(Err(Error::Input(format!("user {user} not exist!"))));
         };
-        let (given, compared) = (password.clone(), before.clone());
+        let given = password.clone();
+        let compared = before.clone();
         let hash_if_new =
             move || if password::keeps(&given, &compared) { Ok(None) } else { password::hash(&given).map(Some) };
         let Some(hash) = off_runtime(app, admitted, hash_if_new).await? else {

@@ -172,10 +172,11 @@ pub fn hash(password: &str) -> Result<PasswordHash> {
 ///
 /// A token has a digest of the hash. The salt is as secret as the key, so the token doesn't help to guess the password.
 pub(crate) fn hash_of_first_admin(password: &str, token_key: &[u8]) -> Result<PasswordHash> {
-    let mac = Hmac::<Sha256>::new_from_slice(token_key).map_err(|_| Error::Setup("no HMAC".into()))?;
+    let no_hmac = || Error::Setup("no HMAC".into());
+    let mac = Hmac::<Sha256>::new_from_slice(token_key).map_err(|_| no_hmac())?;
     // The text has no dot, so its signature is not that of any token.
     let signature: [u8; 32] = mac.chain_update("the salt of the first admin").finalize().into_bytes().into();
-    salted(password, std::array::from_fn(|index| signature[index]))
+    salted(password, *signature.first_chunk().ok_or_else(no_hmac)?)
 }
 
 fn salted(password: &str, salt: [u8; 16]) -> Result<PasswordHash> {
