@@ -143,7 +143,8 @@ impl Expiry {
             Life::Heard => {}
         }
         let mut next = signs.due_ms(case) - 1;
-        // After a refusal, the instance may be overdue at once. By then, a member must know of any accepted heartbeat.
+        // If the directory refuses a pending heartbeat, the instance may be overdue at once, so look again soon. A member
+        // also asks its peers, because one of them may have accepted another heartbeat meanwhile.
         if signs.is_pending() {
             let again_ms = next.saturating_add(1).min(now_ms + AGAIN_MS);
             return if self.member.is_some() { Action::Ask(again_ms) } else { Action::Wait(again_ms) };

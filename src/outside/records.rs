@@ -13,10 +13,10 @@ pub(crate) fn other_entry<'r>(record: &'r Outsider, person: &Person) -> Option<&
     record.entry.as_ref().filter(|entry| entry.id != person.subject)
 }
 
-/// Returns the record after `person` has shown their password, which `is_confirmed` if the record's tokens were issued for
-/// the same one. The tokens of another person end.
+/// Returns the record after `person` has shown their password. The tokens of another person end. `is_confirmed` says
+/// whether this node has accepted the same password for this record before.
 pub(crate) fn after_login(mut record: Outsider, person: &Person, is_confirmed: bool) -> Outsider {
-    // Each member remembers passwords by itself, so only the record tells this one that another has seen the person leave.
+    // A record without roles is that of a leaver. If another member has noticed that, this one still remembers the password.
     let is_same_person = |owner: &Entry| is_confirmed && record.roles.is_some() && person.roles.is_subset(&owner.roles);
     if other_entry(&record, person).is_some_and(|owner| !is_same_person(owner)) {
         // The new salt is not random, so that two members agree on it.

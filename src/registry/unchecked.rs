@@ -43,6 +43,10 @@ impl Unchecked {
     pub(crate) fn note(&self, hash: u64, at_ms: u64, now_ms: u64) {
         note_in(&mut self.at_any_member.write(), hash, at_ms);
         let mut own = self.at_this_node.write();
+        // A single node sends no pulse, so nothing else would remove these.
+        if own.len() == own.capacity() {
+            own.retain(|_, (_, noted_ms)| now_ms < *noted_ms + IN_PULSE_MS);
+        }
         let latest_ms = own.get(&hash).map_or(at_ms, |(known_ms, _)| at_ms.max(*known_ms));
         own.insert(hash, (latest_ms, now_ms));
     }
@@ -128,6 +132,15 @@ mod tests {
         assert_eq!(member.paused_until_ms(|| 1, None, 700), 700);
         member.note(1, 2 * MAX_PAUSE_MS, 2 * MAX_PAUSE_MS);
         assert_eq!(member.paused_until_ms(|| 1, None, 100), 100 + MAX_PAUSE_MS);
+    }
+
+    #[test]
+    fn a_node_without_a_pulse_forgets_old_heartbeats_too() {
+        let node = Unchecked::default();
+        for day in 0..1_000 {
+            node.note(day, day * MAX_PAUSE_MS, day * MAX_PAUSE_MS);
+        }
+        assert!(node.at_this_node.read().len() < 10 && node.at_any_member.read().len() < 10);
     }
 
     #[test]

@@ -154,6 +154,7 @@ pub(crate) struct Pause {
 }
 
 impl Pause {
+    /// Lets the pause stay, because the directory has not refused the heartbeat.
     pub(crate) fn keep(self) {
         self.app.registry.hearing().unchecked.note(self.hash, self.at_ms, self.app.clock.now_ms());
     }

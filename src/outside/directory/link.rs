@@ -102,7 +102,7 @@ impl<'a> Link<'a> {
             let reason = format!("{} answers: {}", self.url, shown(&result));
             return Err(Cause::Outage.at("search", reason, "look into the directory's log"));
         } else if self.was_down && result.rc == NEEDS_CONFIDENTIALITY {
-            // The step is that of the login which has failed for the same reason.
+            // Logins fail for lack of TLS too, so the outage goes on. With their step, it isn't logged as a new one.
             with_enough_tls("password", result)?;
         }
         Ok(())
