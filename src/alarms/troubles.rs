@@ -24,8 +24,8 @@ pub(crate) struct Finding {
     pub(crate) times: u64,
     /// What is wrong at present, if anything.
     pub(crate) found: Option<String>,
-    /// What the all-clear says.
-    pub(crate) well: &'static str,
+    /// What the end of the trouble would say.
+    pub(crate) end: &'static str,
 }
 
 pub(super) struct Troubles {
@@ -59,12 +59,12 @@ impl Troubles {
             let times = self.crashes.counted().count();
             format!("{}: the node has crashed or was killed {times} times in a row", node.address())
         });
-        Finding { name: "crashes", times: 0, found, well: "the node has stopped crashing" }
+        Finding { name: "crashes", times: 0, found, end: "the node has stopped crashing" }
     }
 
     pub(super) fn look(&mut self, node: &impl Node, journal: &Journal, grace_ms: u64) {
         let now_ms = node.awake_ms();
-        for Finding { name, times, found, well } in node.findings().into_iter().chain([self.find_crash_loop(node)]) {
+        for Finding { name, times, found, end } in node.findings().into_iter().chain([self.find_crash_loop(node)]) {
             if found.is_some() == self.open.contains_key(name) {
                 self.changed_ms.remove(name);
                 continue;
@@ -80,7 +80,7 @@ impl Troubles {
                     // The address keeps the ends of one trouble on several members apart.
                     let place = format!("{}: ", node.address());
                     let is_own = self.open.remove(name).is_some_and(|detail| detail.starts_with(&place));
-                    (Action::Ended, if is_own { place + well } else { well.to_owned() })
+                    (Action::Ended, if is_own { place + end } else { end.to_owned() })
                 }
             };
             let entry = Entry { detail, ..Entry::new(date_ms(), Subject::named(Kind::Trouble, name), action) };

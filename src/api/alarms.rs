@@ -14,6 +14,7 @@ use crate::commit::clock_error_s;
 use crate::error::Result;
 use crate::journal::Journal;
 use crate::model::ServiceKey;
+use crate::model::journal::Ending;
 use crate::model::member::State;
 use crate::os::task::spawn_blocking;
 use crate::push::Push;
@@ -60,6 +61,17 @@ const TROUBLES: [(&str, u64, &str, Condition); 12] = [
         app.registry.configurations().doubt_us().map(|_| "configurations may have been lost".to_owned())
     }),
 ];
+
+/// Says why the condition of a trouble doesn't hold, since that needn't be a recovery.
+fn ending(app: &App, name: &str) -> Ending {
+    match name {
+        "isolated" => app.registry.hearing().isolation.ending(),
+        "backup" if backups::timer(app).is_none() => Ending::Off,
+        "directory" if !directory::is_configured(app) => Ending::Off,
+        "leader" | "member" | "list" | "clock" if !app.is_member() => Ending::Off,
+        _ => Ending::Well,
+    }
+}
 
 fn of_node(app: &App, text: &str) -> String {
     format!("{}: {text}", app.members.own().address())
@@ -130,7 +142,13 @@ impl Node for App {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        TROUBLES.map(|(name, times, well, condition)| Finding { name, times, well, found: condition(self) }).into()
+        let check = |(name, times, well, condition): (_, _, _, Condition)| Finding {
+            name,
+            times,
+            found: condition(self),
+            end: ending(self, name).detail(well),
+        };
+        TROUBLES.map(check).into()
     }
 
     async fn ask_sights(self: &Arc<Self>, keys: Vec<ServiceKey>) -> Vec<Sight> {

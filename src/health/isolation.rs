@@ -108,6 +108,7 @@ impl Watch {
                 tracing::warn!(
                     "the isolation has lasted for nacre.restore.max-downtime-ms, so silent instances expire"
                 );
+                isolation.note_time_limit();
                 self.rule_out(registry)
             }
             Phase::Isolated { since_ms, surveyed_ms } if now_ms >= surveyed_ms + SURVEY_MS => {

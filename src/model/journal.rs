@@ -9,6 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::configuration::Key;
+use super::plural::counted;
 use super::{GROUP_SEPARATOR, Instance, ServiceKey, group_end};
 
 /// Defines an enum whose variants each have one word.
@@ -311,6 +312,16 @@ impl Entry {
         self.subject.kind == Kind::Configuration && self.action != Action::Removed
     }
 
+    /// Returns what is left of a service whose incident has ended below its usual number, such as `1 of 4 instances`.
+    pub(crate) fn remainder(&self) -> Option<&str> {
+        self.detail.split_once(CLOSED_WITH).map(|(_, remainder)| remainder)
+    }
+
+    /// Whether this is the end of an incident or a trouble, and is no all-clear.
+    pub(crate) fn is_closure(&self) -> bool {
+        self.action == Action::Ended && (Ending::of(self) != Ending::Well || self.remainder().is_some())
+    }
+
     /// Returns the cause if people need to be told. Most changes come from a request, so that is only said of an outage.
     pub(crate) fn notable_cause(&self) -> Option<Why> {
         self.cause.filter(|cause| *cause != Why::Request || self.subject.kind == Kind::Outage)
@@ -341,31 +352,57 @@ impl fmt::Display for Entry {
     }
 }
 
-/// Why an incident ends without a dismissal.
+/// Why an incident or a trouble ends without a dismissal. Entries have no field for it, so their detail tells it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ending {
+    /// No rule finds a fault any more. A service may still [lack instances](Entry::remainder).
     Well,
     Deleted,
     Muted,
     Age,
+    /// The other members have ended an outage, and this one doesn't know why.
+    Missed,
+    /// An isolation has reached its time limit.
+    TimeLimit,
+    /// An isolation has ended with the previous run of the node.
+    Restart,
+    /// The subject of a trouble has been switched off.
+    Off,
 }
 
+/// These words precede the [remainder](Entry::remainder) in a detail.
+const CLOSED_WITH: &str = "closed with ";
+
 impl Ending {
-    /// Completes an `entry`. `well` is its detail for a recovery.
-    pub(crate) fn explain(self, entry: Entry, well: &str) -> Entry {
-        let (detail, cause) = match self {
-            Self::Well => (well, None),
-            Self::Deleted => ("the service was deleted", None),
-            Self::Muted => ("the service is muted", None),
-            Self::Age => ("", Some(Why::Age)),
-        };
-        Entry { detail: detail.into(), cause, ..entry }
+    /// Returns the detail of such an end. `well` is that of a recovery.
+    pub(crate) fn detail(self, well: &str) -> &str {
+        match self {
+            Self::Well => well,
+            Self::Deleted => "the service was deleted",
+            Self::Muted => "the service is muted",
+            Self::Age => "",
+            Self::Missed => "it ended while this member was away",
+            Self::TimeLimit => "the isolation has reached its time limit, so silent instances expire",
+            Self::Restart => "the node has restarted, and has heard no other machine since",
+            Self::Off => "the feature is switched off",
+        }
     }
 
-    /// Returns the ending that an entry was completed with.
-    pub(crate) fn of(entry: &Entry) -> Self {
-        let mut others = [Self::Deleted, Self::Muted, Self::Age].into_iter();
-        others.find(|ending| ending.explain(entry.clone(), "") == *entry).unwrap_or(Self::Well)
+    /// Completes the `entry` of an incident that has begun with `size` instances as usual, and ends with `usable` ones.
+    pub(crate) fn explain(self, entry: Entry, well: &str, usable: usize, size: usize) -> Entry {
+        let mut detail = self.detail(well).to_owned();
+        if usable < size && matches!(self, Self::Well | Self::Age) {
+            let comma = if detail.is_empty() { "" } else { ", " };
+            detail += &format!("{comma}{CLOSED_WITH}{usable} of {}", counted(size, "instance"));
+        }
+        Entry { detail, cause: (self == Self::Age).then_some(Why::Age), ..entry }
+    }
+
+    /// Returns the ending that an entry tells of.
+    fn of(entry: &Entry) -> Self {
+        let told = [Self::Deleted, Self::Muted, Self::Missed, Self::TimeLimit, Self::Restart, Self::Off];
+        let other = if entry.cause == Some(Why::Age) { Self::Age } else { Self::Well };
+        told.into_iter().find(|ending| entry.detail.ends_with(ending.detail(""))).unwrap_or(other)
     }
 }
 

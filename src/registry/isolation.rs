@@ -9,6 +9,7 @@ use foldhash::HashSet;
 use parking_lot::RwLock;
 
 use super::Service;
+use crate::model::journal::Ending;
 
 /// What the node knows about a quiet. Each quiet is named by the time of the request before it, in ms.
 #[derive(Debug, Default)]
@@ -25,11 +26,15 @@ pub(crate) enum Finding {
 
 #[derive(Default)]
 pub(crate) struct Isolation {
+    /// When the first quiet of this run began, in ms.
+    began_ms: AtomicU64,
     request_ms: AtomicU64,
     /// When a request has last ended an isolation, or 0.
     ended_ms: AtomicU64,
     /// All isolations together excuse at most this many ms of one silence.
     longest_ms: AtomicU64,
+    /// Whether the latest isolation has ended by that limit.
+    has_timed_out: AtomicBool,
     /// Whether an instance waits for a finding.
     is_asked: AtomicBool,
     finding: RwLock<Finding>,
@@ -38,6 +43,7 @@ pub(crate) struct Isolation {
 impl Isolation {
     /// Begins to look for isolations. The first quiet begins at `began_ms`.
     pub(crate) fn begin(&self, began_ms: u64, longest_ms: u64) {
+        self.began_ms.store(began_ms, Relaxed);
         self.note_request(began_ms);
         self.longest_ms.store(longest_ms, Relaxed);
         self.set(Finding::RuledOut(0));
@@ -50,6 +56,24 @@ impl Isolation {
     /// Lets all timeouts begin anew, because the network is back.
     pub(crate) fn note_end(&self, now_ms: u64) {
         self.ended_ms.store(now_ms, Relaxed);
+        self.has_timed_out.store(false, Relaxed);
+    }
+
+    pub(crate) fn note_time_limit(&self) {
+        self.has_timed_out.store(true, Relaxed);
+    }
+
+    /// Says how the latest isolation has ended, which may have been in the previous run.
+    pub(crate) fn ending(&self) -> Ending {
+        if matches!(*self.finding.read(), Finding::Unwatched) {
+            Ending::Off
+        } else if self.has_timed_out.load(Relaxed) {
+            Ending::TimeLimit
+        } else if self.request_ms() > self.began_ms.load(Relaxed) {
+            Ending::Well
+        } else {
+            Ending::Restart
+        }
     }
 
     pub(crate) fn ended_ms(&self) -> u64 {

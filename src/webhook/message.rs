@@ -33,8 +33,6 @@ const MAX_TEXT_BYTES: usize = 2_000;
 const MAX_LINES: usize = 10;
 /// An entry is cut off after this many characters.
 const MAX_LINE_CHARS: usize = 450;
-/// The first line is cut off after this many characters.
-const MAX_HEADLINE_CHARS: usize = 160;
 /// No name in a text has more characters than this.
 const MAX_NAME_CHARS: usize = 80;
 /// The names in a link take no more bytes than this, so that the text has room.
@@ -143,7 +141,7 @@ fn text(Notification { node, entries, telling, labels }: &Notification, link: Op
     let mut text = format!("nacre {}", harmless(node));
     if let Some(leading) = headline::leading(entries).filter(|_| *telling != Telling::Counts) {
         let headline = harmless(&headline::of(&as_shown(leading, labels)));
-        text = format!("nacre {headline:.MAX_HEADLINE_CHARS$}\nfrom {}", harmless(node));
+        text = format!("nacre {headline}\nfrom {}", harmless(node));
     }
     if entries.len() > 1 || *telling == Telling::Counts {
         let mut counts = BTreeMap::new();
@@ -184,9 +182,21 @@ fn as_shown(entry: &Entry, labels: &Labels) -> Entry {
         subject.namespace = labels.shown(&subject.namespace);
     }
     for name in [&mut entry.subject.namespace, &mut entry.subject.group, &mut entry.subject.name] {
-        *name = format!("{name:.MAX_NAME_CHARS$}");
+        *name = shortened(name, MAX_NAME_CHARS);
     }
     entry
+}
+
+/// Returns a text of at most `max_chars` characters. A longer one ends with an ellipsis, if possible after a whole word.
+fn shortened(text: &str, max_chars: usize) -> String {
+    if text.chars().count() <= max_chars {
+        return text.to_owned();
+    }
+    let start: String = text.chars().take(max_chars - 1).collect();
+    match start.rsplit_once(' ') {
+        Some((words, _)) if 2 * words.len() > start.len() => format!("{words} …"),
+        _ => start + "…",
+    }
 }
 
 /// Returns a text from users on one line, in a form that mentions nobody and formats nothing.
@@ -198,7 +208,12 @@ fn harmless(text: &str) -> String {
         '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}' => ' ',
         c => c,
     };
-    one_line(text).replace("://", "：//").replace("www.", "www．").chars().take(MAX_LINE_CHARS).map(twin).collect()
+    shortened(&one_line(text), MAX_LINE_CHARS)
+        .replace("://", "：//")
+        .replace("www.", "www．")
+        .chars()
+        .map(twin)
+        .collect()
 }
 
 #[cfg(test)]
@@ -269,6 +284,15 @@ mod tests {
             let body: Value = serde_json::from_str(&message.body).unwrap();
             let text = body["text"].as_str().unwrap();
             assert!(text.ends_with(end) && text.len() <= 2_048 && body["entries"][0]["namespaceId"] == "7f", "{text}");
+        }
+    }
+
+    #[test]
+    fn a_cut_is_marked_and_spares_words() {
+        for (text, expected) in
+            [("ten chars.", "ten chars."), ("one two three", "one two …"), ("a verylongname", "a verylon…")]
+        {
+            assert_eq!(shortened(text, 10), expected);
         }
     }
 

@@ -49,7 +49,7 @@ fn minimum(registry: &Registry, key: &ServiceKey) -> usize {
 fn essence(state: &State) -> impl PartialEq + use<> {
     let watch = state.watch.as_ref().map(|one| (one.loss.clone(), one.phase.clone(), one.is_job, one.was_awaited));
     let falls = (state.falls.counted().count(), state.falls.calm_ms, state.count.usual, state.count.leavers);
-    (watch, falls, state.phase.clone(), state.low_ms, state.written_off_ms, state.counted_ms)
+    (watch, falls, state.phase.clone(), state.low_ms, state.written_off_ms, state.counted_ms, state.size)
 }
 
 impl Board {

@@ -33,6 +33,8 @@ pub(super) struct State {
     pub(super) low_ms: Option<u64>,
     /// The service is neither down nor reduced before this time, because it may be starting together with the node.
     pub(super) patient_ms: u64,
+    /// The number of instances that an all-clear needs. It is the usual number, and stays while an incident is open.
+    pub(super) size: usize,
     /// The form *down*.
     pub(super) watch: Option<Box<Watch>>,
     /// The phase and the suspects of the other two forms.
@@ -172,13 +174,17 @@ impl State {
         self.falls.advance(now.ms, now.unstable_ms);
         self.count.advance(now);
         let Count { usable, usual, leavers, up_ms, .. } = self.count;
+        // An incident of an earlier release has no size, and a service that never had an instance has no usual number.
+        if !self.is_open() || self.size == 0 {
+            self.size = if usual > 0 { usual } else { self.minimum.max(1) };
+        }
         let has_lasted = |ms: u64| now.is_settled && now.ms >= ms + now.outage_ms;
         let is_back = usable > 0 && (!self.has_outage() || (has_lasted(up_ms) && !self.falls.is_unstable()));
         if let Some(watch) = self.watch.take_if(|_| is_back) {
             // The end has the date of the return, so the entries of an outage enclose the time that it has lasted.
-            entries.extend(watch.end(up_ms, Ending::Well));
+            entries.extend(watch.end(up_ms, Ending::Well, usable, self.size));
         } else if let Some(watch) = self.watch.take_if(|watch| watch.is_outdated(now.ms)) {
-            entries.extend(watch.end(now.ms, Ending::Age));
+            entries.extend(watch.end(now.ms, Ending::Age, usable, self.size));
             if watch.phase != Phase::Waiting {
                 self.write_off(now.ms);
             }
@@ -207,6 +213,9 @@ impl State {
         }
         self.learn(sights, now);
         self.review(key, now, entries);
+        // A member that joins an incident late doesn't know the number that it began with.
+        let witnesses = sights.iter().filter(|sight| sight.is_settled && sight.state.is_open() && sight.state.size > 0);
+        self.size = witnesses.map(|sight| sight.state.size).max().unwrap_or(self.size);
         self.weigh_demand(key, sights, now);
         let is_due = self.is_due(now);
         let is_awaited = self.is_awaited();
@@ -269,15 +278,16 @@ impl State {
         self.suspects.clear();
         let entry = entry?;
         let well = match (self.count.usable, self.minimum) {
+            (usable, _) if usable < self.size => String::new(),
             (usable, 0) => format!("no more crashes, usable instances: {usable}"),
             (usable, minimum) => format!("usable instances: {usable}, needed: {minimum}"),
         };
-        Some(ending.explain(entry, &well))
+        Some(ending.explain(entry, &well, self.count.usable, self.size))
     }
 
     /// Ends all forms although the service is not well. Only the count and the write-off remain.
     pub(super) fn close(&mut self, key: &ServiceKey, now_ms: u64, ending: Ending, entries: &mut Vec<Entry>) {
-        entries.extend(self.watch.take().and_then(|watch| watch.end(now_ms, ending)));
+        entries.extend(self.watch.take().and_then(|watch| watch.end(now_ms, ending, self.count.usable, self.size)));
         entries.extend(self.end(key, now_ms, ending));
         let Self { count, counted_ms, missing, written_off_ms, minimum, .. } = std::mem::take(self);
         *self = Self { count, counted_ms, missing, written_off_ms, minimum, ..Self::default() };

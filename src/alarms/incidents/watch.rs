@@ -125,10 +125,10 @@ impl Watch {
         entry
     }
 
-    /// Returns the entry for the end of the watch, if it was an outage.
-    pub(super) fn end(&self, at_ms: u64, ending: Ending) -> Option<Entry> {
+    /// Returns the entry for the end of the watch, if it was an outage. The service has `usable` of `size` instances.
+    pub(super) fn end(&self, at_ms: u64, ending: Ending, usable: usize, size: usize) -> Option<Entry> {
         let well = format!("an instance is usable again after {} s", self.age_ms(at_ms) / 1_000);
-        self.phase.is_open().then(|| ending.explain(self.entry(at_ms, Action::Ended), &well))
+        self.phase.is_open().then(|| ending.explain(self.entry(at_ms, Action::Ended), &well, usable, size))
     }
 
     /// Takes in what all members see, this one included, and adds the new `entries`. Returns `false` if there is nothing
@@ -149,7 +149,7 @@ impl Watch {
             let witness = others().filter(|other| !other.is_hearsay).max_by_key(|other| self.is_near(other));
             let is_over = is_noticed && sights.iter().any(|sight| sight.is_settled && sight.watch().is_none());
             if witness.map_or(is_over, |witness| !self.is_near(witness)) {
-                entries.extend(self.phase.is_open().then(|| self.entry(now.ms, Action::Ended)));
+                entries.extend(self.end(now.ms, Ending::Missed, 0, 0));
                 let Some(witness) = witness else { return false };
                 *self = Self { phase: Phase::Waiting, ..witness.clone() };
             }

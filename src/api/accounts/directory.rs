@@ -80,6 +80,10 @@ pub(in crate::api) fn outage(app: &App) -> Option<Failure> {
     servers(app).directory.and(shared(app).outage.lock().clone()).map(|(_, failure)| failure)
 }
 
+pub(in crate::api) fn is_configured(app: &App) -> bool {
+    servers(app).directory.is_some()
+}
+
 /// Returns the stored users who have logged in through the directory with this name, here or at Nacos.
 pub(super) fn users_named(app: &App, name: &str) -> Vec<Arc<str>> {
     let name = folded(name);

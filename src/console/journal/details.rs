@@ -17,6 +17,8 @@ type Table = &'static [(&'static str, &'static str)];
 /// What `alarms::incidents` writes.
 const INCIDENTS: Table = &[
     ("{~}, subscribers: {}", "{}，订阅者：{}"),
+    ("{~}, closed with {} of {} instance{}", "{0}，关闭时 {2} 个实例中有 {1} 个可用"),
+    ("closed with {} of {} instance{}", "关闭时 {1} 个实例中有 {0} 个可用"),
     ("no usable instance for at least {} s", "至少 {} 秒没有可用实例"),
     ("no usable instance for {} s", "{} 秒没有可用实例"),
     ("an instance is usable again after {} s", "{} 秒后恢复了可用实例"),
@@ -30,6 +32,7 @@ const INCIDENTS: Table = &[
     ("usable instances: {}, needed: {}", "可用实例：{}，至少需要：{}"),
     ("the service was deleted", "服务已删除"),
     ("the service is muted", "服务已静默"),
+    ("it ended while this member was away", "已在此节点离线期间结束"),
 ];
 
 /// What `alarms::misses` writes.
@@ -72,6 +75,7 @@ const NODE: Table = &[
     ("{} ends {} s before the store, so entries may be missing", "{} 比存储早 {} 秒结束，可能缺少记录"),
     ("the journal is kept in memory, because {} can't be written: {}", "{} 无法写入，事件记录暂存于内存：{}"),
     ("a new journal was begun, because the old one can't be used: {}", "原有事件记录不可用，已新建：{}"),
+    ("the journal is written to its file again", "事件记录已恢复写入文件"),
     ("the store takes no writes: {~}", "存储无法写入：{}"),
     ("the Raft log can't be written: {}", "Raft 日志无法写入：{}"),
     ("changes make no progress; the disk may hang", "变更没有进展，磁盘可能无响应"),
@@ -135,6 +139,12 @@ const NODE: Table = &[
     ("all members answer again", "所有节点均已恢复响应"),
     ("the clock is right again", "时钟已恢复正常"),
     ("the node no longer seems to be isolated", "节点已不再处于网络隔离状态"),
+    (
+        "the isolation has reached its time limit, so silent instances expire",
+        "网络隔离已达时限，未上报心跳的实例将过期",
+    ),
+    ("the node has restarted, and has heard no other machine since", "节点已重启，此后尚未收到其他机器的请求"),
+    ("the feature is switched off", "该功能已关闭"),
     ("the disk has enough space again", "磁盘空间已恢复充足"),
     ("backups are in order again", "备份已恢复正常"),
     ("the directory answers again", "LDAP 目录已恢复响应"),

@@ -77,6 +77,7 @@ fn verb(own: &Words, entry: &Entry) -> (Severity, &'static str) {
         Action::Fit => (Severity::Good, own.fit),
         Action::Gap => (Severity::Warn, own.gap),
         Action::Began => (Severity::Bad, own.began),
+        Action::Ended if entry.is_closure() => (Severity::Idle, own.ended),
         Action::Ended => (Severity::Good, own.ended),
         Action::Dismissed => (Severity::Idle, own.dismissed),
         Action::Requested => (Severity::Warn, own.requested),

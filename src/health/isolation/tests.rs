@@ -4,6 +4,7 @@ use crate::health::expiry::Expiry;
 use crate::model::InstanceKey;
 use crate::model::fact::Stamp;
 use crate::model::fixtures::{instance_row, key};
+use crate::model::journal::Ending;
 
 /// The network fails at this time.
 const START_MS: u64 = 1_000_000;
@@ -81,6 +82,25 @@ impl Node {
 fn an_isolation_keeps_instances_until_a_request_or_its_limit() {
     assert_eq!(Node::with(3).loses(&remote(0), &[60]), 60 + 16);
     assert!(matches!(Node::with(3).loses(&remote(0), &[]), 116 | 117));
+}
+
+#[test]
+fn only_an_isolation_that_a_request_has_ended_gets_an_all_clear() {
+    let ending = |node: &Node| node.registry.hearing().isolation.ending();
+    let mut node = Node::with(3);
+    node.loses(&remote(0), &[60]);
+    assert_eq!(ending(&node), Ending::Well);
+
+    let mut node = Node::with(3);
+    node.loses(&remote(0), &[]);
+    node.hears(&remote(1), 120);
+    assert_eq!(ending(&node), Ending::TimeLimit);
+
+    node.registry = Registry::default();
+    assert_eq!(ending(&node), Ending::Off);
+    node.registry.begin(START_MS);
+    Watch::new(&node.registry, Reach::default(), 100_000);
+    assert_eq!(ending(&node), Ending::Restart);
 }
 
 #[test]

@@ -16,6 +16,7 @@ use crate::store::datadir::layout::JOURNAL;
 const RETRY: Duration = Duration::from_secs(10);
 /// This many entries move to the next database, in case that they wait for their notification.
 const MOVED_ENTRIES: i64 = 1_000;
+const RETURNED: &str = "the journal is written to its file again";
 
 /// What is known about the cause of a failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -115,7 +116,7 @@ impl Writer {
             }
             return tracing::debug!(%error, "the journal stays in memory");
         }
-        tracing::info!("the journal is written to its file again");
+        tracing::info!("{RETURNED}");
         (self.retry, self.shared.condition.lock().failure) = (None, None);
         let moved = baggage.entries.iter().filter(|(entry, _)| entry.id > self.file_last_id).count() as i64;
         let dropped = baggage.last_id - self.file_last_id - moved;
@@ -125,7 +126,7 @@ impl Writer {
                 format!("{dropped} entries were dropped while {JOURNAL} could not be written"),
             ));
         }
-        self.tell(Entry { action: Action::Ended, ..describe::trouble(date_ms(), "journal", String::new()) });
+        self.tell(Entry { action: Action::Ended, ..describe::trouble(date_ms(), "journal", RETURNED.to_owned()) });
         self.interrupt();
     }
 }

@@ -85,6 +85,7 @@ fn entries_that_the_memory_has_dropped_make_a_gap() {
     assert!(has_gap(&server, "entries were dropped"), "{:#?}", entries(&server, "kind=node"));
     let all = ["namespace created", "trouble began", "trouble ended"];
     assert_eq!(lines(&entries(&server, "kind=trouble,namespace"), "kind action"), all);
+    assert_eq!(entries(&server, "kind=trouble")[1]["detail"], "the journal is written to its file again");
 }
 
 #[test]
