@@ -27,7 +27,7 @@
 //! wait for the result. Renewed subscriptions change nothing on disk. If the disk fails, datagrams are still sent, and
 //! the subscriptions are stored later.
 
-mod audience;
+pub(crate) mod audience;
 pub mod costs;
 mod deaf;
 mod deliveries;

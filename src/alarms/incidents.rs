@@ -38,7 +38,6 @@ use super::{Node, misses};
 use crate::commit::date_ms;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Database, Journal};
-use crate::model::address::ip_of;
 use crate::model::journal::{Action, Entry, Suspect, Why};
 use crate::model::{ServiceKey, is_app_name};
 use crate::os::task::spawn_blocking;
@@ -166,10 +165,7 @@ pub(crate) fn sights(node: &impl Node, keys: &[ServiceKey]) -> Vec<Sight> {
                     .map(|one| if is_app_name(&one.app) { format!("{:.60} ({})", one.app, one.ip) } else { one.ip }),
             );
         }
-        let fallen = state.falls.counted().chain(state.first()).map(|fall| &fall.instance);
-        let lost = fallen.chain(state.watch.iter().map(|watch| &watch.loss.instance));
-        let addresses = lost.filter_map(|instance| ip_of(instance.rsplit_once(':')?.0));
-        listened.extend(addresses.flat_map(|address| node.push().listeners().changed_keys_at(address.to_canonical())));
+        *listened = suspects::listened(state, node.push().listeners(), now.ms);
     }
     for sight in sights.iter_mut().filter(|sight| !sight.has_usable && sight.watch().is_none()) {
         incidents.is_prompted.store(true, Relaxed);

@@ -70,6 +70,7 @@ impl Grpc {
     /// Records that a message of the client has arrived.
     pub(super) fn hear(&self, client: &Client) {
         client.hear(self.app.clock.now_ms());
+        client.listener().inspect(|listener| listener.hear());
         self.app.note_request(&client.conn);
     }
 

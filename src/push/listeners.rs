@@ -12,10 +12,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::audience::Audience;
+use super::audience::{Audience, Deaths, Presence};
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
 use crate::model::configuration::variant::Reader;
@@ -68,6 +69,12 @@ pub(crate) struct Identity {
     pub(crate) agent: Box<str>,
 }
 
+impl Identity {
+    fn addresses(&self) -> [IpAddr; 2] {
+        [self.peer, self.reader.address]
+    }
+}
+
 /// All listeners of this node.
 #[derive(Default)]
 pub(crate) struct Listeners {
@@ -89,6 +96,7 @@ struct Index {
 /// The part of a listener that the index refers to.
 struct Shared {
     identity: Identity,
+    opened: Instant,
     state: Mutex<State>,
 }
 
@@ -102,6 +110,8 @@ struct State {
     /// The keys of these notifications by their numbers, so that thousands of answers need no search.
     requests: BTreeMap<u64, Watch>,
     waker: Option<Waker>,
+    /// The time of the latest message on the client's connection.
+    heard: Option<Instant>,
 }
 
 struct Sent {
@@ -119,7 +129,7 @@ pub(crate) struct Listener {
 
 impl Listeners {
     pub(crate) fn open(self: &Arc<Self>, identity: Identity) -> Listener {
-        let shared = Arc::new(Shared { identity, state: Mutex::default() });
+        let shared = Arc::new(Shared { identity, opened: Instant::now(), state: Mutex::default() });
         Listener { all: Arc::clone(self), number: self.next_number.fetch_add(1, Ordering::Relaxed), shared }
     }
 
@@ -146,7 +156,7 @@ impl Listeners {
         let Index { of_key, audience, .. } = &mut *self.index.lock();
         audience.note_change(key);
         for listener in of_key.get(key).iter().flat_map(|all| all.values()) {
-            audience.note_listener(key, [listener.identity.peer, listener.identity.reader.address]);
+            audience.note_listener(key, listener.identity.addresses(), false);
         }
     }
 
@@ -155,9 +165,20 @@ impl Listeners {
         self.index.lock().audience.age();
     }
 
-    /// Returns the changed keys that a client at `address` has listened to, even if it is gone.
-    pub(crate) fn changed_keys_at(&self, address: IpAddr) -> Vec<Key> {
-        self.index.lock().audience.keys_at(address)
+    /// Returns the changed keys that a client at `address` has listened to, even if it is gone. It leaves out those that
+    /// only survivors of the `deaths` there have listened to.
+    pub(crate) fn changed_keys_at(&self, address: IpAddr, deaths: &Deaths) -> Vec<Key> {
+        let index = self.index.lock();
+        let mut keys = index.audience.keys_at(address);
+        keys.retain(|(key, left)| {
+            let present = index.of_key.get(key).into_iter().flat_map(BTreeMap::values);
+            let there = present.filter(|one| one.identity.addresses().contains(&address));
+            let presences = there.map(|one| Presence { opened: one.opened, heard: one.state.lock().heard });
+            deaths.ages.is_empty()
+                || left.is_some_and(|left| deaths.may_include(left))
+                || !deaths.have_spared(presences)
+        });
+        keys.into_iter().map(|(key, _)| key).collect()
     }
 
     /// Returns the number of pairs of a listener and a key.
@@ -206,6 +227,11 @@ impl Listener {
         &self.shared.identity
     }
 
+    /// Notes a message on the client's connection.
+    pub(crate) fn hear(&self) {
+        self.shared.state.lock().heard = Some(Instant::now());
+    }
+
     /// Adds keys, each with the MD5 that the client has. If that exceeds a limit, none of them is added.
     pub(crate) fn add(&self, watches: &[(Watch, String)]) -> Result<()> {
         let (mut index, peer) = (self.all.index.lock(), self.identity().peer);
@@ -223,7 +249,7 @@ impl Listener {
         index.bytes += bytes;
         index.set_bytes(peer, of_peer);
         for watch in new {
-            index.audience.note_listener(&watch.key, [peer, self.identity().reader.address]);
+            index.audience.note_listener(&watch.key, self.identity().addresses(), false);
             index.of_key.entry(watch.key.clone()).or_default().insert(self.number, Arc::clone(&self.shared));
         }
         // Anything longer than an MD5 differs from every text, so the rest of it needn't be kept.
@@ -236,7 +262,10 @@ impl Listener {
         let (mut index, peer) = (self.all.index.lock(), self.identity().peer);
         let (mut state, mut bytes) = (self.shared.state.lock(), 0);
         for watch in watches {
-            bytes += state.md5s.remove(watch).map_or(0, |_| watch.bytes());
+            if state.md5s.remove(watch).is_some() {
+                bytes += watch.bytes();
+                index.audience.note_listener(&watch.key, self.identity().addresses(), true);
+            }
             state.due.remove(watch);
             state.unanswered.remove(watch);
             if !Watch::spellings(&watch.key).iter().any(|one| state.md5s.contains_key(one))

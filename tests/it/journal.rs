@@ -4,6 +4,7 @@ mod backlog;
 mod clocks;
 mod failures;
 mod misses;
+mod neighbours;
 mod outages;
 mod past;
 mod rest;

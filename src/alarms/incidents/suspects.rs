@@ -1,12 +1,17 @@
 //! Chooses the changes that may have caused an incident.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::time::Duration;
 
 use super::board::Board;
 use super::state::State;
 use crate::model::ServiceKey;
+use crate::model::address::ip_of;
 use crate::model::configuration::Key;
-use crate::model::journal::{Action, Entry, Kind, Subject, Suspect};
+use crate::model::journal::{Action, Entry, Kind, Subject, Suspect, Why};
+use crate::push::audience::Deaths;
+use crate::push::listeners::Listeners;
 
 /// A change is a suspect for this many ms.
 pub(super) const SPAN_MS: u64 = 600_000;
@@ -17,6 +22,26 @@ const RELATED_MS: u64 = 3_600_000;
 
 /// For each service, the keys that its lost instances have listened to.
 pub(super) type Listened = HashMap<ServiceKey, BTreeSet<Key>>;
+
+/// Returns the changed keys that the lost instances of a service may have listened to on this member.
+pub(super) fn listened(state: &State, listeners: &Listeners, now_ms: u64) -> BTreeSet<Key> {
+    let falls = state.falls.counted().chain(state.first()).map(|fall| (&fall.instance, fall.cause, fall.at_ms));
+    let losses = state.watch.iter().map(|watch| (&watch.loss.instance, watch.loss.cause, watch.loss.at_ms));
+    let mut ends = HashMap::<IpAddr, Vec<_>>::new();
+    for (instance, cause, at_ms) in falls.chain(losses) {
+        let Some(address) = instance.rsplit_once(':').and_then(|(host, _)| ip_of(host)) else { continue };
+        ends.entry(address.to_canonical()).or_default().push((cause, at_ms));
+    }
+    let mut keys = BTreeSet::new();
+    for (address, ends) in ends {
+        // A process that hangs or has deregistered may still listen. The cause of a peer's removal is not known yet.
+        let have_died = ends.iter().all(|(cause, _)| matches!(cause, Why::Death | Why::Peer));
+        let deaths = ends.iter().filter(|(cause, _)| have_died && *cause == Why::Death);
+        let ages = deaths.map(|(_, at_ms)| Duration::from_millis(now_ms.saturating_sub(*at_ms))).collect();
+        keys.extend(listeners.changed_keys_at(address, &Deaths { ages, span: Duration::from_millis(SPAN_MS) }));
+    }
+    keys
+}
 
 /// Returns the times of the failures that the suspects of an incident may have caused.
 pub(super) fn failures_ms(state: &State) -> Vec<u64> {
