@@ -181,7 +181,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     }
     api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await?;
     if let Some(key) = registered {
-        recovery::note_instance(app, || key);
+        recovery::note_registration(app, key);
     }
     Ok(())
 }

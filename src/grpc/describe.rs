@@ -58,7 +58,7 @@ impl Connections for Grpc {
             // The numbers of connections repeat among members, so the name includes the process.
             let name = format!("connection {} of process {}", client.number, std::process::id());
             let is_heard = client.is_heard.load(Relaxed);
-            let tie = |subject| Tie { subject, client: name.clone(), is_connected: true, is_heard, is_outdated: false };
+            let tie = |subject| Tie { client: name.clone(), is_connected: true, is_heard, ..Tie::new(subject) };
             // An instance counts once, however many connections hold it.
             for key in self.instances.of(client.number) {
                 ties.push(Tie { client: String::new(), ..tie(Subject::instance(&key)) });

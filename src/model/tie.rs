@@ -10,6 +10,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::configuration::Key;
+use super::overrides::Entry;
 use super::watch::{self, Pattern};
 use super::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, ServiceKey};
 
@@ -49,6 +50,27 @@ pub(crate) struct Tie {
     pub(crate) is_heard: bool,
     /// Whether a listener has yet to read the latest text.
     pub(crate) is_outdated: bool,
+    /// Whether this is an instance that callers can use.
+    #[serde(default)]
+    pub(crate) is_usable: bool,
+    /// Why callers couldn't use the instance as its client has registered it. What operators have set plays no part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lack: Option<String>,
+}
+
+impl Tie {
+    /// Returns a tie of which nothing is known but its subject.
+    pub(crate) fn new(subject: Subject) -> Self {
+        let client = String::new();
+        Self { subject, client, is_connected: false, is_heard: false, is_outdated: false, is_usable: false, lack: None }
+    }
+}
+
+/// Says why callers can't use an instance that has this entry.
+pub(crate) fn lack(Entry { enabled, healthy, weight, .. }: &Entry) -> Option<String> {
+    let lacks = [(!enabled, "it is disabled"), (!healthy, "it is unhealthy"), (*weight <= 0.0, "it has weight 0")];
+    let lacks: Vec<_> = lacks.into_iter().filter(|(is_lacking, _)| *is_lacking).map(|(_, words)| words).collect();
+    (!lacks.is_empty()).then(|| lacks.join(" and "))
 }
 
 impl Subject {
@@ -128,11 +150,14 @@ pub(crate) fn full_name(namespace: &str, group: &str, name: &str) -> String {
 }
 
 /// Describes each subject that has fewer heard clients `now` than it had clients `before`. A listener that had the
-/// latest text must have the latest text again.
+/// latest text must have the latest text again, and the client of a usable instance must not have made it unusable.
 pub(crate) fn missing(before: &[Tie], now: &[Tie]) -> Vec<String> {
     let back = count(now, |tie| tie.is_heard);
     let current_before = count(before, |tie| !tie.is_outdated);
     let current_now = count(now, |tie| tie.is_heard && !tie.is_outdated);
+    let unusable_before = count(before, |tie| !tie.is_usable);
+    let unusable_now = now.iter().filter(|tie| tie.is_heard && !tie.is_usable);
+    let lacks: BTreeMap<_, _> = unusable_now.filter_map(|tie| Some((&tie.subject, tie.lack.as_ref()?))).collect();
     let mut missing = Vec::new();
     for (subject, wanted) in count(before, |_| true) {
         match back.get(subject).copied() {
@@ -141,7 +166,8 @@ pub(crate) fn missing(before: &[Tie], now: &[Tie]) -> Vec<String> {
             Some(_) if current_now.get(subject) < current_before.get(subject) => {
                 missing.push(format!("{subject} (it has an old text)"));
             }
-            Some(_) => {}
+            Some(_) if unusable_before.contains_key(subject) => {}
+            Some(_) => missing.extend(lacks.get(subject).map(|lack| format!("{subject} ({lack})"))),
         }
     }
     missing
@@ -163,11 +189,11 @@ mod tests {
     /// Each word is a data ID of one letter and the number of a client. `?` means unheard, and `!` outdated.
     fn listeners(words: &str) -> Vec<Tie> {
         let tie = |word: &str| Tie {
-            subject: Subject::listener(&Key::new("", DEFAULT_GROUP, &word[..1]).unwrap()),
             client: word[1..].trim_end_matches(['?', '!']).into(),
             is_connected: true,
             is_heard: !word.contains('?'),
             is_outdated: word.contains('!'),
+            ..Tie::new(Subject::listener(&Key::new("", DEFAULT_GROUP, &word[..1]).unwrap()))
         };
         words.split_whitespace().map(tie).collect()
     }

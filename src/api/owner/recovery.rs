@@ -6,8 +6,12 @@
 //! The registry can't tell who is back, since it also has what was restored or replicated. So heard ties come from
 //! open gRPC connections, and from a [`Roll`] of HTTP requests that only an owned node keeps. A *roll call* makes all
 //! clients unheard until their next message.
+//!
+//! An instance that was usable has to be usable again, unless an operator is the reason, because that is the test itself.
+//! So only what its client has registered counts against it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
@@ -20,6 +24,8 @@ use crate::error::{Error, Result};
 use crate::model::configuration::Key;
 use crate::model::fault::Fault;
 use crate::model::lifetime::Lifetime;
+use crate::model::overrides::Entry as Registered;
+use crate::model::parts::Parts;
 use crate::model::tie::{self, Subject, Tie};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::push::life_ms;
@@ -38,6 +44,8 @@ pub(crate) struct Roll {
     entries: Mutex<BTreeMap<(Subject, String), Entry>>,
     /// The size of `entries` after the ended ones were last removed. That happens again when it has doubled.
     kept: AtomicUsize,
+    /// The [lack](Tie::lack) of each instance whose latest registration has one, until it is usable.
+    lacks: Mutex<BTreeMap<Subject, String>>,
     /// The time in ms at which the last answer that `slow` delays arrives, for each subject. It includes gRPC.
     late_answers: Mutex<BTreeMap<Subject, u64>>,
 }
@@ -69,16 +77,40 @@ impl Roll {
             Entry::Poll => true,
         });
         self.kept.store(entries.len(), Relaxed);
+        self.lacks.lock().retain(|subject, _| is_listed(app, subject, |instance| !is_usable(instance)));
     }
+}
+
+/// Returns the instance that `subject` stands for, if clients get it.
+fn find(app: &App, subject: &Subject) -> Option<Arc<Instance>> {
+    app.registry.find(&subject.instance_key()?)?.for_clients()
 }
 
 /// Whether clients get the instance that `subject` stands for, and it passes `test`. Any other subject passes.
 fn is_listed(app: &App, subject: &Subject, test: fn(&Instance) -> bool) -> bool {
-    let find = |key| app.registry.find(&key)?.for_clients();
-    subject.instance_key().is_none_or(|key| find(key).is_some_and(|instance| test(&instance)))
+    subject.instance_key().is_none() || find(app, subject).is_some_and(|instance| test(&instance))
 }
 
-/// Notes a registration or a heartbeat over HTTP.
+/// Whether callers can use any of the entries at the address of `instance`.
+fn is_usable(instance: &Instance) -> bool {
+    instance.is_usable() || instance.further_entries().iter().any(Instance::is_usable)
+}
+
+/// Notes a registration over HTTP. Unlike that of a connected client, it isn't stored apart from later updates.
+pub(in crate::api) fn note_registration(app: &App, key: InstanceKey) {
+    if let Some(roll) = app.state().roll.get()
+        && let subject = Subject::instance(&key)
+        && let Some(instance) = find(app, &subject).filter(|_| key.ephemeral)
+    {
+        match tie::lack(&Registered::of(&instance)) {
+            Some(lack) => roll.lacks.lock().insert(subject, lack),
+            None => roll.lacks.lock().remove(&subject),
+        };
+    }
+    note_instance(app, || key);
+}
+
+/// Notes a sign of life of an instance over HTTP.
 #[inline]
 pub(in crate::api) fn note_instance(app: &App, key: impl FnOnce() -> InstanceKey) {
     if let Some(roll) = app.state().roll.get()
@@ -162,6 +194,13 @@ pub(crate) fn call_roll(app: &App) {
 
 /// Returns the ties that clients have with this node.
 pub(crate) fn ties(app: &App) -> Vec<Tie> {
+    let mut ties = ties_with_unhealthy(app);
+    ties.retain(|tie| tie.is_connected || is_listed(app, &tie.subject, |instance| instance.healthy));
+    ties
+}
+
+/// Also returns the ties of instances that were registered as unhealthy over HTTP. These may have no client at all.
+fn ties_with_unhealthy(app: &App) -> Vec<Tie> {
     let Some(roll) = app.state().roll.get() else { return Vec::new() };
     let mut ties = connections(app).map(|all| all.ties()).unwrap_or_default();
     roll.remove_ended(app);
@@ -171,14 +210,26 @@ pub(crate) fn ties(app: &App) -> Vec<Tie> {
         let is_heard = matches!(entry, Entry::Poll | Entry::Request { is_heard: true, .. });
         // A listener only polls again when it has read all changed texts.
         let is_outdated = subject.is_listener() && !is_connected;
-        if is_listed(app, &subject, |instance| instance.healthy) {
-            ties.push(Tie { subject, client, is_connected, is_heard, is_outdated });
+        let lack = roll.lacks.lock().get(&subject).cloned();
+        if lack.is_some() || is_listed(app, &subject, |instance| instance.healthy) {
+            ties.push(Tie { client, is_connected, is_heard, is_outdated, lack, ..Tie::new(subject) });
         }
     }
     let is_serving = app.state().faults.now().serves();
     ties.iter_mut().for_each(|tie| tie.is_heard &= is_serving);
     add_unheard_instances(app, &mut ties);
+    ties.iter_mut().for_each(|tie| note_usability(app, tie));
     ties
+}
+
+/// Completes the tie of an instance with what this node has of it.
+fn note_usability(app: &App, tie: &mut Tie) {
+    let Some(instance) = find(app, &tie.subject) else { return };
+    tie.is_usable = is_usable(&instance);
+    if let Some(Parts { first, further, .. }) = Parts::of(&instance) {
+        let has_usable_entry = further.iter().any(|entry| tie::lack(entry).is_none());
+        tie.lack = if has_usable_entry { None } else { tie::lack(&first) };
+    }
 }
 
 /// Adds an unheard tie for each healthy instance of a client that has none yet. Such a client may be about to
@@ -189,13 +240,7 @@ fn add_unheard_instances(app: &App, ties: &mut Vec<Tie>) {
         for slot in service.slots().iter().filter(|slot| slot.is_ephemeral()) {
             let subject = Subject::instance(&slot.key(service.key()));
             if !known.contains(&subject) && slot.with(|instance| instance.healthy && !instance.is_marked()) {
-                ties.push(Tie {
-                    subject,
-                    client: String::new(),
-                    is_connected: false,
-                    is_heard: false,
-                    is_outdated: false,
-                });
+                ties.push(Tie::new(subject));
             }
         }
     }
@@ -214,8 +259,9 @@ pub(crate) struct Awaited {
 /// Describes what was awaited if all of it is back, and this node lists its instances. Otherwise the error names what is
 /// missing, and the unheard connections are asked for a sign of life.
 pub(crate) fn check(app: &App, awaited: Awaited) -> Result<BTreeSet<String>> {
-    let mut now = [awaited.elsewhere, ties(app)].concat();
+    let mut now = [awaited.elsewhere, ties_with_unhealthy(app)].concat();
     now.retain(|tie| is_listed(app, &tie.subject, |_| true));
+    now.iter_mut().for_each(|tie| note_usability(app, tie));
     let missing = tie::missing(&awaited.ties, &now);
     if missing.is_empty() {
         return Ok(awaited.ties.iter().map(|tie| tie.subject.to_string()).collect());

@@ -135,3 +135,68 @@ async fn a_provider_that_has_crashed_just_before_the_fault_is_missed() {
     Owned::restart(&mut nodes, &[]);
     await_missing(&mut nodes[0], &line, &TIES[..1]);
 }
+
+/// Registers the instance of [`TIES`] with one `field` of its own, and returns the connection that keeps it.
+async fn register_with(node: &Owned, is_grpc: bool, (field, value): (&str, Value)) -> Option<Client> {
+    if !is_grpc {
+        node.address.change("POST", &format!("/v1/ns/instance?{INSTANCE}&{field}={value}"));
+        return None;
+    }
+    let mut client = Client::connect(node.grpc_port).await;
+    client.register_with("s", json!({"ip": "10.0.0.1", "port": 80, field: value})).await;
+    Some(client)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_usable_instance_has_to_be_usable_again() {
+    let sound = || ("weight", json!(2));
+    let defects = [
+        (("enabled", json!(false)), "it is disabled"),
+        (("healthy", json!(false)), "it is unhealthy"),
+        (("weight", json!(0)), "it has weight 0"),
+    ];
+    for is_grpc in [true, false] {
+        let mut nodes = Owned::several::<1>();
+        let mut _client = register_with(&nodes[0], is_grpc, sound()).await;
+        for (defect, lack) in defects.clone() {
+            let line = format!("recovered {}", nodes[0].tell("ties"));
+            Owned::restart(&mut nodes, &[]);
+            _client = register_with(&nodes[0], is_grpc, defect).await;
+            assert_eq!(nodes[0].ask(&line).unwrap_err(), format!("not back: {} ({lack})", TIES[0]));
+            // What was unusable before a fault may come back like that.
+            let later = format!("recovered {}", nodes[0].tell("ties"));
+            nodes[0].tell(&later);
+            _client = register_with(&nodes[0], is_grpc, sound()).await;
+            nodes[0].until(&line);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_test_may_take_the_instance_offline_on_any_member() {
+    for is_grpc in [true, false] {
+        let mut nodes = Owned::several::<3>();
+        let all_ties = |nodes: &mut [Owned; 3]| -> Vec<Value> {
+            nodes.iter_mut().flat_map(|node| node.tell("ties")["ties"].as_array().unwrap().clone()).collect()
+        };
+        let await_usable = |nodes: &mut [Owned; 3], count: usize| {
+            let line = format!(r#"expect {{"service":"s","group":"G","count":{count}}}"#);
+            nodes.iter_mut().for_each(|node| drop(node.until(&line)));
+        };
+        let _first = register_with(&nodes[0], is_grpc, ("weight", json!(2))).await;
+        await_usable(&mut nodes, 1);
+        let before = all_ties(&mut nodes);
+        nodes[1].address.change("PATCH", &format!("/v1/ns/instance?{INSTANCE}&enabled=false"));
+        await_usable(&mut nodes, 0);
+        let line = format!("recovered {}", json!({"ties": before, "elsewhere": all_ties(&mut nodes)}));
+        nodes.iter_mut().for_each(|node| drop(node.tell(&line)));
+
+        let _second = register_with(&nodes[2], is_grpc, ("weight", json!(0))).await;
+        wait_until(PATIENCE, "the lack on all members", || {
+            let line = format!("recovered {}", json!({"ties": before, "elsewhere": all_ties(&mut nodes)}));
+            let answers = nodes.each_mut().map(|node| node.ask(&line));
+            let is_named = |answer: &Result<_, String>| answer.as_ref().is_err_and(|error| error.contains("weight 0"));
+            if answers.iter().all(is_named) { Ok(()) } else { Err(format!("{answers:?}")) }
+        });
+    }
+}
