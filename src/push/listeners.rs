@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -104,6 +104,8 @@ struct Shared {
 struct State {
     /// The MD5 of the text that the client has under each key. It is empty if the client has none.
     md5s: BTreeMap<Watch, Box<str>>,
+    /// When the client has read another text under a key, until it names that key again.
+    readings: BTreeMap<Watch, Instant>,
     due: BTreeSet<Watch>,
     /// The latest notification for each key that the client has not answered.
     unanswered: BTreeMap<Watch, Sent>,
@@ -181,6 +183,22 @@ impl Listeners {
         keys.into_iter().map(|(key, _)| key).collect()
     }
 
+    /// Returns the keys under which a client has read another text `within` this time, and hasn't listened again. Each
+    /// comes with the name of the client's library.
+    pub(crate) fn unconfirmed_readings(&self, within: Duration) -> Vec<(Key, Box<str>)> {
+        let mut found = Vec::new();
+        for (key, listeners) in &self.index.lock().of_key {
+            for listener in listeners.values() {
+                let readings = &listener.state.lock().readings;
+                if Watch::spellings(key).iter().filter_map(|watch| readings.get(watch)).any(|at| at.elapsed() < within)
+                {
+                    found.push((key.clone(), listener.identity.agent.clone()));
+                }
+            }
+        }
+        found
+    }
+
     /// Returns the number of pairs of a listener and a key.
     pub(crate) fn count(&self) -> usize {
         self.index.lock().of_key.values().map(BTreeMap::len).sum()
@@ -254,7 +272,10 @@ impl Listener {
         }
         // Anything longer than an MD5 differs from every text, so the rest of it needn't be kept.
         let short = |md5: &str| md5.chars().take(33).collect::<String>().into();
-        state.md5s.extend(watches.iter().map(|(watch, md5)| (watch.clone(), short(md5))));
+        for (watch, md5) in watches {
+            state.md5s.insert(watch.clone(), short(md5));
+            state.readings.remove(watch);
+        }
         Ok(())
     }
 
@@ -266,6 +287,7 @@ impl Listener {
                 bytes += watch.bytes();
                 index.audience.note_listener(&watch.key, self.identity().addresses(), true);
             }
+            state.readings.remove(watch);
             state.due.remove(watch);
             state.unanswered.remove(watch);
             if !Watch::spellings(&watch.key).iter().any(|one| state.md5s.contains_key(one))
@@ -290,7 +312,10 @@ impl Listener {
     pub(crate) fn note_read(&self, key: &Key, md5: &str) {
         let mut state = self.shared.state.lock();
         for watch in Watch::spellings(key) {
-            state.md5s.entry(watch).and_modify(|known| *known = md5.into());
+            if let Some(known) = state.md5s.get_mut(&watch).filter(|known| ***known != *md5) {
+                *known = md5.into();
+                state.readings.insert(watch, Instant::now());
+            }
         }
     }
 

@@ -3,6 +3,9 @@
 //! A subscriber has a list when it has acknowledged the push, or has asked for the list over HTTP. A listener has a
 //! configuration when it has read it. Nothing forces a client to do so, which is why the owner only waits for a limited
 //! time, and goes on in any case.
+//!
+//! The Java library then calls the application, and listens with the new MD5 when that call has returned. So it has a
+//! configuration only then. The library for Go doesn't wait for its call, and that for Python doesn't listen again.
 
 use std::time::Duration;
 
@@ -13,10 +16,11 @@ use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::fault::Fault;
 use crate::model::tie::Subject;
+use crate::wire::agent::{Agent, ClientType};
 
 /// How long a sound client may need. A list waits up to a second for its push.
 const LIMIT: Duration = Duration::from_secs(3);
-/// Libraries call the application from another thread, and don't wait for that before they acknowledge. This time is
+/// Libraries may call the application from another thread, and not wait for that before they acknowledge. This time is
 /// left for the call. It also lets a change arrive that was between two threads of this node.
 const CALLBACK_TIME: Duration = Duration::from_millis(200);
 
@@ -77,6 +81,9 @@ impl Scope {
         }
         let readers = recovery::ties(app).into_iter().filter(|tie| tie.subject.instance_key().is_none());
         receipts.extend(readers.map(|tie| (tie.subject, !tie.is_outdated)));
+        let readings = app.push.listeners().unconfirmed_readings(LIMIT).into_iter();
+        let in_callback = readings.filter(|(_, agent)| Agent::parse(agent, "").client == ClientType::Java);
+        receipts.extend(in_callback.map(|(key, _)| (Subject::listener(&key), false)));
         if let Some(wanted) = self.subject()? {
             receipts.retain(|(subject, _)| *subject == wanted);
         }

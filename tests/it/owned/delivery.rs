@@ -20,11 +20,9 @@ fn await_delivery(node: &mut Owned, scope: &str) {
     wait_until(PATIENCE, scope, || if is_delivered(node, scope) { Ok(()) } else { Err("not delivered".into()) });
 }
 
-async fn listener(node: &Owned) -> Client {
-    let mut client = Client::connect(node.grpc_port).await;
-    let contexts = json!([{"dataId": "a", "group": "G", "md5": ""}]);
+async fn listen(client: &mut Client, md5: &str) {
+    let contexts = json!([{"dataId": "a", "group": "G", "md5": md5}]);
     client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": contexts})).await;
-    client
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +98,8 @@ async fn listeners_count_on_all_members_and_must_read_the_latest_text() {
     let [mut first, mut second, _third] = Owned::several::<3>();
     let wanted = |count: usize| format!(r#"listeners {{{A},"count":{count}}}"#);
     assert_eq!(first.ask(&wanted(1)).unwrap_err(), "a in the group G has 0 listeners, not 1");
-    let mut client = listener(&second).await;
+    let mut client = Client::connect(second.grpc_port).await;
+    listen(&mut client, "").await;
     first.tell(&wanted(1));
     assert_eq!(second.ask(&wanted(2)).unwrap_err(), "a in the group G has 1 listener, not 2");
     let error = second.ask(r#"listeners {"dataId":"a"}"#).unwrap_err();
@@ -109,7 +108,25 @@ async fn listeners_count_on_all_members_and_must_read_the_latest_text() {
     client.next_of("ConfigChangeNotifyRequest").await;
     assert!(!is_delivered(&mut second, A) && !is_delivered(&mut second, "") && is_delivered(&mut first, A));
     client.succeed("ConfigQueryRequest", json!({"dataId": "a", "group": "G"})).await;
-    assert!(is_delivered(&mut second, A));
+    await_delivery(&mut second, A);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_java_library_shows_the_end_of_its_callback_by_listening_again() {
+    for (agent, shows_end) in [("Nacos-Java-Client:v2.5.1", true), ("Nacos-Python-Client:v3.2.0", false)] {
+        let mut node = Owned::start(&[]);
+        let mut client = Client::connect_as(node.grpc_port, agent).await;
+        let name = json!({"dataId": "a", "group": "G"});
+        listen(&mut client, "").await;
+        node.tell(&format!(r#"publish {{{A},"content":"new"}}"#));
+        let text = client.succeed("ConfigQueryRequest", name.clone()).await;
+        assert_eq!([A, ""].map(|scope| is_delivered(&mut node, scope)), [!shows_end; 2], "{agent}");
+        assert!(is_delivered(&mut node, r#""dataId":"other""#));
+        listen(&mut client, text["md5"].as_str().unwrap()).await;
+        // An application may read the same text at any time.
+        client.succeed("ConfigQueryRequest", name).await;
+        assert!(is_delivered(&mut node, A), "{agent}");
+    }
 }
 
 #[test]
