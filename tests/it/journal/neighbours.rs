@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{PATIENCE, entries};
+use super::{entries, wait_for_lines};
 use crate::cluster::trio::Trio;
 use crate::grpc::client::{Client, instance_request};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::wait_until;
 
 const PROPERTIES: &str = "nacre.journal.outage-ms=4000";
 
@@ -43,7 +42,8 @@ async fn suspects(server: &Server, grpc_ports: [u16; 2], deregisters: bool) -> V
         provider.succeed("InstanceRequest", instance_request("deregisterInstance", "orders", request)).await;
     }
     drop((socket, provider, own));
-    let outage = wait_until(PATIENCE, "the outage", || entries(server, "kind=outage").pop().ok_or("none".into()));
+    wait_for_lines(server, "kind=outage", "action", &["began"]);
+    let outage = entries(server, "kind=outage").remove(0);
     let name = |suspect: &Value| suspect["name"].as_str().unwrap().to_owned();
     let mut names: Vec<_> = outage["suspects"].as_array().unwrap().iter().map(name).collect();
     names.sort();

@@ -160,7 +160,8 @@ async fn a_usable_instance_has_to_be_usable_again() {
         let mut _client = register_with(&nodes[0], is_grpc, sound()).await;
         for (defect, lack) in defects.clone() {
             let line = format!("recovered {}", nodes[0].tell("ties"));
-            Owned::restart(&mut nodes, &[]);
+            // A registration over HTTP doesn't change the health of a known instance.
+            Owned::restart(&mut nodes, if is_grpc { &[] } else { &["--forget-instances"] });
             _client = register_with(&nodes[0], is_grpc, defect).await;
             assert_eq!(nodes[0].ask(&line).unwrap_err(), format!("not back: {} ({lack})", TIES[0]));
             // What was unusable before a fault may come back like that.
@@ -181,7 +182,7 @@ async fn a_test_may_take_the_instance_offline_on_any_member() {
         };
         let await_usable = |nodes: &mut [Owned; 3], count: usize| {
             let line = format!(r#"expect {{"service":"s","group":"G","count":{count}}}"#);
-            nodes.iter_mut().for_each(|node| drop(node.until(&line)));
+            nodes.iter_mut().for_each(|node| node.until(&line));
         };
         let _first = register_with(&nodes[0], is_grpc, ("weight", json!(2))).await;
         await_usable(&mut nodes, 1);
