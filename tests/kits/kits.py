@@ -2,8 +2,9 @@
 
   source   the kit for pytest, installed from a git repository, with NACRE_PROGRAM
   wheel    the wheel of conf/release, also with a real client for gRPC and the examples of the guide
-  jar      the JAR of conf/release: with JUnit alone and the example of the guide, with Spring Boot, and in the example
+  jar      the JAR of conf/release: with JUnit alone, with Spring Boot, in the example, and in the guide's project
   others   the guide's examples for Go and Node.js
+  rust     the guide's example for Rust, which builds nacre anew
   crates   the versions of crates in an application that embeds a node; needs the network
 """
 
@@ -27,7 +28,9 @@ ROOT = HERE.parent.parent
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILD = TARGET / "kits"
 PACK_KITS = ROOT / "conf/pack-kits"
-PACKAGES = {"source": ["pytest==8.4.2", "flit_core==3.12.0"], "wheel": ["pytest==8.4.2", "nacos-sdk-python==3.2.0"]}
+# The examples of the guide get no other libraries than it names.
+OF_GUIDE = re.search(r"\./src/kits/python (.*)", others.block("kits.md", "sh", "pip install"))[1].split()
+PACKAGES = {"source": ["pytest==8.4.2", "flit_core==3.12.0"], "wheel": ["pytest==8.4.2", *OF_GUIDE]}
 PROJECTS = [HERE / "junit", HERE / "spring", ROOT / "src/kits/example"]
 # The JAR under test stays out of the repository that the user's own builds read.
 MAVEN = ["mvn", "--batch-mode", "--quiet", f"-Dmaven.repo.local={BUILD / 'repository'}"]
@@ -47,13 +50,20 @@ def copy(project, work):
     return shutil.copytree(project, work / project.name, ignore=shutil.ignore_patterns("target"))
 
 
-def add_examples(project: Path) -> None:
-    """Makes a class of each block of Java in the guide."""
+def maven_projects(work: Path) -> list[Path]:
+    return [*(copy(one, work) for one in PROJECTS), guides_project(work / "guide")]
+
+
+def guides_project(project: Path) -> Path:
+    """Makes a project of the guide's POM, with a class of each block of Java."""
+    (project / "src/test/java").mkdir(parents=True)
+    (project / "pom.xml").write_text(others.block("kits.md", "xml"))
     for source in re.findall(r"^```java\n(.*?)^```", (ROOT / "src/guide/kits.md").read_text(), re.M | re.S):
         name = re.search(r"^class (\w+)", source, re.M)[1]
         # The client of a child process would keep its files in the real home folder.
         source = source.replace('"java", ', '"java", "-Duser.home=" + System.getProperty("user.home"), ')
         (project / f"src/test/java/{name}.java").write_text(source)
+    return project
 
 
 def in_git(work: Path) -> str:
@@ -75,14 +85,15 @@ def prepare(item, work):
         with (TARGET / "interop/maven.lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             run(PACK_KITS, work)
-    wanted = " ".join([sys.version, *(PACKAGES.get(item) or [(one / "pom.xml").read_text() for one in PROJECTS])])
+    poms = [*((one / "pom.xml").read_text() for one in PROJECTS), others.block("kits.md", "xml")]
+    wanted = " ".join([sys.version, *PACKAGES.get(item, poms)])
     mark = BUILD / f"{item}.of"
     if mark.exists() and mark.read_text() == wanted:
         return
     if item == "jar":
         install_jar(work)
-        for project in PROJECTS:
-            run(*MAVEN, "test", "-Dgroups=absent", cwd=copy(project, work))
+        for project in maven_projects(work):
+            run(*MAVEN, "test", "-Dgroups=absent", cwd=project)
     else:
         run(sys.executable, "-m", "venv", work / "venv")
         run(work / "venv/bin/python", *PIP, "wheel", "--wheel-dir", BUILD / item, *PACKAGES[item])
@@ -100,9 +111,10 @@ def test(item, work, program):
     if item == "jar":
         install_jar(work)
         options = f"-DargLine=-Djava.io.tmpdir={temporary} -Duser.home={work} -XX:TieredStopAtLevel=1"
-        projects = [copy(one, work) for one in PROJECTS]
-        add_examples(projects[0])
+        projects = maven_projects(work)
         codes = [run(*MAVEN, "test", options, cwd=one, env=env, check=False) for one in projects]
+        # Maven succeeds if it finds no test.
+        codes += [not any(one.glob("**/TEST-*.xml")) for one in projects]
     else:
         python = work / "venv/bin/python"
         kit = next(work.glob("*.whl")) if item == "wheel" else in_git(work)

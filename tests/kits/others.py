@@ -1,4 +1,4 @@
-"""Tests what src/guide/owned.md offers to languages without a kit. The tests of the guides run its CI script."""
+"""Tests what the guides offer to languages without a kit. The tests of the guides run the CI script."""
 
 import os
 import re
@@ -10,38 +10,57 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-ITEMS = ["others", "crates"]
-ROUTE = "/nacos/v1/ns/instance?serviceName=orders&ip=127.0.0.1&port=8080"
-# Each example has its command, an application that registers once, and the code that makes it do so again and again.
-EXAMPLES = {
-    "go": (
-        ["go", "test", "restart_test.go"],
-        f'url := "http://" + node.Address + "{ROUTE}"; http.PostForm(url, nil);',
-        "go func() { for range time.Tick(time.Second) { http.PostForm(url, nil) } }()",
-    ),
-    "js": (
-        ["node", "--test", "restart.test.cjs"],
-        f'const register = () => fetch("http://" + node.address + "{ROUTE}", {{ method: "POST" }}); await register();',
-        "setInterval(() => register().catch(() => {}), 1000).unref();",
-    ),
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+ITEMS = ["others", "rust", "crates"]
+COMMANDS = {"go": ["go", "test", "restart_test.go"], "js": ["node", "--test", "restart.test.cjs"]}
+# Each defect is the error that it must cause, and the request that the guide's application then only sends once.
+DEFECTS = {
+    "not back: the instance 127.0.0.1:8080 of orders": "/ns/instance",
+    "not back: a listener of orders.yaml": "/configs/listener",
 }
+# This comes before the application. The listener begins late, as with the libraries for Go and Python.
+FAULTY_CURL = """curl() {{
+  case "$*" in *{request}*) [ ! -e sent ] || return 1; touch sent ;; esac
+  case "$*" in */listener*) [ -e late ] || {{ touch late; sleep 3; }} ;; esac
+  command curl "$@"
+}}
+"""
 USERS_OF_SQLITE = [("sqlx", "0.8"), ("sqlx", "0.9"), ("diesel", "2")]
 
 
 def run(command, folder, **options):
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=600, check=False, **options)
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=1100, check=False, **options)
     return done.returncode, done.stdout + done.stderr
 
 
-def example(work, program, language, is_alive):
-    command, once, again = EXAMPLES[language]
-    source = re.search(rf"^```{language}\n(.*?)^```", (ROOT / "src/guide/owned.md").read_text(), re.M | re.S)[1]
-    source = re.sub("// Start your application.*", once + again if is_alive else once, source)
-    source = source.replace("import (", 'import ("net/http"; ')
-    (work / command[-1]).write_text(source if is_alive else source.replace("= 60", "= 2"))
+def block(page: str, language: str, start: str = "") -> str:
+    """Returns the first block of a language in a page of the guide that has this `start`."""
+    text = (ROOT / "src/guide" / page).read_text()
+    return re.search(rf"^```{language}\n({re.escape(start)}.*?)^```", text, re.M | re.S)[1]
+
+
+def example(work, program, language, error):
+    command, source = COMMANDS[language], block("owned.md", language)
+    subprocess.run(["sh", "-c", block("owned.md", "sh", "cat > orders.sh")], cwd=work, check=True)
+    if error:
+        (work / "orders.sh").write_text(FAULTY_CURL.format(request=DEFECTS[error]) + (work / "orders.sh").read_text())
+        source = source.replace("= 60", "= 10")
+    (work / command[-1]).write_text(source)
     (work / "nacre").symlink_to(program)
     code, output = run(command, work, env={**os.environ, "PATH": f"{work}{os.pathsep}{os.environ['PATH']}"})
-    return code == 0 if is_alive else code != 0 and "not back: the instance 127.0.0.1:8080 of orders" in output, output
+    return (code != 0 and error in output) if error else code == 0, output
+
+
+def embedded(work: Path) -> tuple[bool, str]:
+    """Runs the example for Rust in a crate that only has the dependencies of the guide, in the versions of nacre's."""
+    dependencies = block("kits.md", "toml").replace("../nacre", ROOT.as_posix())
+    (work / "Cargo.toml").write_text(f'[package]\nname = "shop"\nedition = "2024"\n\n{dependencies}')
+    (work / "tests").mkdir()
+    (work / "tests/restart.rs").write_text(block("kits.md", "rust"))
+    shutil.copy(ROOT / "Cargo.lock", work)
+    variables = {"CARGO_TARGET_DIR": str(TARGET / "kits/rust"), "CARGO_PROFILE_DEV_DEBUG": "false"}
+    code, output = run(["cargo", "test", "--offline"], work, env={**os.environ, **variables, "CARGO_INCREMENTAL": "0"})
+    return code == 0 and " 1 passed" in output, output
 
 
 def resolution(work, crate, version):
@@ -56,10 +75,10 @@ def resolution(work, crate, version):
 def test(item, program):
     if item == "crates":
         cases = [("cargo", resolution, user) for user in USERS_OF_SQLITE]
+    elif item == "rust":
+        cases = [("cargo", embedded, ())]
     else:
-        cases = [
-            (EXAMPLES[name][0][0], example, (program, name, alive)) for name in EXAMPLES for alive in (True, False)
-        ]
+        cases = [(COMMANDS[name][0], example, (program, name, error)) for name in COMMANDS for error in ("", *DEFECTS)]
     count = Counter()
     for tool, check, arguments in cases:
         if not shutil.which(tool):

@@ -36,6 +36,8 @@ WEIGHTS = {
     # These run the stories of three releases at once, each with several JVMs.
     "upgrade cluster": 2,
     "upgrade single": 2,
+    # This compiles nacre.
+    "kits rust": 2,
     # These run one JVM.
     "interop java-*-canary*": 0.5,
     "interop java-*-watch*": 0.5,
@@ -70,7 +72,7 @@ def items(part: str) -> list[str]:
         return sorted(file.stem.removeprefix("test_") for file in Path("tests/containers").glob("test_*.py"))
     if part == "upgrade":
         return ["cluster", "single", "scripts"]
-    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others", "crates"]}[part]
+    return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others", "rust", "crates"]}[part]
 
 
 def has_commands(guide: str) -> bool:
