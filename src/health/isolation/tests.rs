@@ -93,7 +93,7 @@ fn only_an_isolation_that_a_request_has_ended_gets_an_all_clear() {
 
     let mut node = Node::with(3);
     node.loses(&remote(0), &[]);
-    node.hears(&remote(1), 120);
+    node.registry.hearing().isolation.note_request(node.now_ms);
     assert_eq!(ending(&node), Ending::TimeLimit);
 
     node.registry = Registry::default();

@@ -193,8 +193,8 @@ class Registry(ABC):
         """Waits until clients have brought back all that they had before the fault, and returns its description.
 
         That is their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored
-        doesn't count. After `timeout` seconds, a `NacreError` names what is missing. If clients had nothing, the call
-        issues a `NacreWarning`.
+        doesn't count. A usable instance must be usable again, unless the test has taken it offline. After `timeout`
+        seconds, a `NacreError` names what is missing. If clients had nothing, the call issues a `NacreWarning`.
         """
 
         def attempt() -> list[str]:

@@ -265,8 +265,9 @@ public abstract class NacreRegistry implements AutoCloseable {
     /**
      * Waits until clients have brought back all that they had before the fault, and returns its description. That is
      * their ephemeral instances, subscriptions and listeners, in the whole cluster. What a node has restored doesn't
-     * count. After the timeout, a {@link NacreException} names what is missing. If clients had nothing, the call prints
-     * a warning to {@code System.err}.
+     * count. A usable instance must be usable again, unless the test has taken it offline. After the timeout, a
+     * {@link NacreException} names what is missing. If clients had nothing, the call prints a warning to
+     * {@code System.err}.
      */
     public List<String> waitForRecovery(Duration timeout) {
         List<String> back = await(recovery::check, new Json(), timeout);
