@@ -168,6 +168,9 @@ async fn a_usable_instance_has_to_be_usable_again() {
             let later = format!("recovered {}", nodes[0].tell("ties"));
             nodes[0].tell(&later);
             _client = register_with(&nodes[0], is_grpc, sound()).await;
+            if !is_grpc {
+                nodes[0].address.change("PUT", &format!("/v1/ns/instance/beat?{INSTANCE}"));
+            }
             nodes[0].until(&line);
         }
     }
