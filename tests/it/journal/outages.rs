@@ -161,19 +161,34 @@ fn a_node_reports_its_own_crash_loop_and_then_that_it_is_well() {
     assert!(texts[1].starts_with("nacre OK: ") && texts[1].ends_with("the node has stopped crashing"), "{texts:?}");
 }
 
+fn with_stored_incidents(name: &str) -> Server {
+    let archive = format!("{}/tests/upgrade/data/incidents/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    let mut server = Server::stopped(&[], |home| {
+        succeed(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(home));
+    });
+    server.configure(
+        "nacre.journal.outage-ms=1000\nnacre.incidents.unstable-ms=1000\nnacre.journal.retention-days=36500",
+    );
+    server.restart();
+    server
+}
+
+/// The program of commit c934824e was killed during the outage of a service whose four instances had deregistered.
+#[test]
+fn a_stored_incident_keeps_the_usual_number_that_it_began_with() {
+    let server = with_stored_incidents("sized");
+    server.register("down", "127.0.0.1", 1, KEEP);
+    wait_for_part(PATIENCE, "closed with 1 of 4 instances", || {
+        lines(&entries(&server, "kind=outage"), "detail").concat()
+    });
+}
+
 /// Each program was killed with three open incidents. The first has the memos of 0.5.0, and is that of commit 46568dbc.
 /// The second is that of commit 5d288f2a.
 #[test]
 fn stored_incidents_go_on_and_end() {
     for name in ["earlier", "killed"] {
-        let archive = format!("{}/tests/upgrade/data/incidents/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
-        let mut server = Server::stopped(&[], |home| {
-            succeed(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(home));
-        });
-        server.configure(
-            "nacre.journal.outage-ms=1000\nnacre.incidents.unstable-ms=1000\nnacre.journal.retention-days=36500",
-        );
-        server.restart();
+        let mut server = with_stored_incidents(name);
         for (service, port) in [("down", 1), ("down", 2), ("unstable", 1), ("unstable", 2), ("reduced", 1)] {
             server.register(service, "127.0.0.1", port, KEEP);
         }
