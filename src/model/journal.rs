@@ -374,7 +374,7 @@ pub(crate) enum Ending {
 const CLOSED_WITH: &str = "closed with ";
 
 impl Ending {
-    /// Returns the detail of such an end. `well` is that of a recovery.
+    /// Returns the detail of the entry for this ending. The caller gives the text for a recovery as `well`.
     pub(crate) fn detail(self, well: &str) -> &str {
         match self {
             Self::Well => well,
@@ -388,7 +388,7 @@ impl Ending {
         }
     }
 
-    /// Completes the `entry` of an incident that has begun with `size` instances as usual, and ends with `usable` ones.
+    /// Completes the `entry` of an incident. `size` was the usual number at its beginning, and `usable` instances are left.
     pub(crate) fn explain(self, entry: Entry, well: &str, usable: usize, size: usize) -> Entry {
         let mut detail = self.detail(well).to_owned();
         if usable < size && matches!(self, Self::Well | Self::Age) {

@@ -22,11 +22,11 @@ pub(super) type Attended = (Key, Option<Instant>);
 /// The ends of the processes at one address, each as the time that has passed since.
 pub(crate) struct Deaths {
     pub(crate) ages: Vec<Duration>,
-    /// A listener that has left this long before a death had none of the changes that may have caused it.
+    /// A change can only have caused a death within this time, so a listener that has left earlier doesn't count.
     pub(crate) span: Duration,
 }
 
-/// What shows that the process of a listener lives. Only that of a gRPC connection is ever heard.
+/// When a listener was opened, and when its client has last sent a message. A long poll never has the latter.
 #[derive(Clone, Copy)]
 pub(super) struct Presence {
     pub(super) opened: Instant,

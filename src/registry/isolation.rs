@@ -33,7 +33,7 @@ pub(crate) struct Isolation {
     ended_ms: AtomicU64,
     /// All isolations together excuse at most this many ms of one silence.
     longest_ms: AtomicU64,
-    /// Whether the latest isolation has ended by that limit.
+    /// Whether the latest isolation has ended because it had lasted for `longest_ms`.
     has_timed_out: AtomicBool,
     /// Whether an instance waits for a finding.
     is_asked: AtomicBool,
