@@ -1,35 +1,17 @@
 //! Reads the command line of the program `nacre`, and runs the command that it names.
 //!
-//! Each command has a module of its name, with its flags and its help. The other modules serve several commands:
-//!
-//! | module | purpose |
-//! |---|---|
-//! | [`exit`] | the exit codes, and the last words of a command |
-//! | [`usage`] | the short help, and the error for a wrong command line |
-//! | [`endpoint`] | the URL of a server, the certificates to trust, and the ways in which a request fails |
-//! | [`client`] | the HTTP client and the login of `configs`, `journal`, `migrate` and `drill --watch` |
-//! | [`reader`] | reads whole lists through that client, from nacre or from a Nacos of any version |
-//! | [`loadgen`] | the load generator of `load`, `drill` and `bench`, with a faster client of its own |
-//! | [`span`] | durations in flags |
+//! Each command has a module of its name, with its flags and its help. Those of `load`, `drill` and `bench` are in
+//! [`measure`](crate::measure). [`exit`] has the exit codes, and [`usage`] explains a wrong command line.
 
-pub mod bench;
-mod client;
 mod completions;
 pub mod configs;
-pub mod drill;
-pub(crate) mod endpoint;
-pub(crate) mod exit;
+mod exit;
 mod init;
 pub mod journal;
-pub mod load;
-pub(crate) mod loadgen;
 mod man;
 pub mod migrate;
-mod namespaces;
 pub(crate) mod notify;
-mod reader;
 pub(crate) mod serve;
-mod span;
 pub(crate) mod store;
 mod usage;
 pub(crate) mod user;
@@ -41,16 +23,17 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::bench::flags::{BenchFlags, LightnessFlags};
 use self::configs::flags::ConfigsFlags;
-use self::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
 use self::journal::flags::JournalFlags;
-use self::load::flags::{ConfigLoadFlags, LoadFlags};
 use self::migrate::flags::MigrateFlags;
 use self::notify::NotifyCommand;
 use self::store::StoreFlags;
 use self::user::{UserCommand, UserFlags};
 use crate::error::Error;
+use crate::measure::bench::flags::{BenchFlags, LightnessFlags};
+use crate::measure::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
+use crate::measure::load::flags::{ConfigLoadFlags, LoadFlags};
+use crate::measure::{bench, drill, load};
 use crate::model::release;
 use crate::os::signals;
 use crate::settings::flags::{Flags, StartFlags};

@@ -22,25 +22,25 @@ pub mod config {
 
     /// The flags of all commands.
     pub mod flags {
-        pub use crate::cli::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
         pub use crate::cli::configs::flags::ConfigsFlags;
-        pub use crate::cli::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
         pub use crate::cli::journal::flags::JournalFlags;
-        pub use crate::cli::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
-        pub use crate::cli::loadgen::flags::TargetFlags;
         pub use crate::cli::migrate::flags::MigrateFlags;
         pub use crate::cli::notify::NotifyCommand;
         pub use crate::cli::store::{DataFlags, StoreCommand, StoreFlags};
         pub use crate::cli::user::{UserCommand, UserFlags};
+        pub use crate::measure::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
+        pub use crate::measure::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
+        pub use crate::measure::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
+        pub use crate::measure::loadgen::flags::TargetFlags;
         pub use crate::settings::flags::{Flags, PreloadFlags, StartFlags};
     }
 }
 
 /// The commands that test and measure a server, and their load generator.
 pub mod tools {
-    pub use crate::cli::exit::Verdict;
-    pub use crate::cli::loadgen::*;
-    pub use crate::cli::{bench, drill, load};
+    pub use crate::measure::loadgen::*;
+    pub use crate::measure::{bench, drill, load};
+    pub use crate::model::verdict::Verdict;
 }
 
 /// Earlier names of the settings for logs.

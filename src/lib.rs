@@ -164,7 +164,9 @@
 /// | [`settings`] | reads flags, environment variables and the files in `conf/` |
 /// | [`telemetry`] | logs and metrics |
 /// | [`node`] | starts and stops all parts in the right order; [`Node`] does that within another program |
-/// | [`cli`] | the program: one module for each command, their HTTP client, and the load generator |
+/// | [`client`] | how the commands talk to a server: its URL, the login, whole lists |
+/// | [`measure`] | tests and measures nacre or Nacos from outside: `load`, `drill`, `bench`, and their load generator |
+/// | [`cli`] | the program: reads the command line, and has one module for each of the other commands |
 /// | [`compat`] | what only the Rust paths and items of earlier releases need; nothing imports it |
 /// | [`guide`] | no code, but guides for people who run nacre |
 /// | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
@@ -204,6 +206,7 @@ pub mod api;
 pub mod auth;
 mod backup;
 mod cli;
+mod client;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod cluster;
 #[cfg_attr(not(internals), doc(hidden))]
@@ -224,6 +227,7 @@ pub mod health;
 pub mod http;
 mod import;
 mod journal;
+mod measure;
 #[cfg_attr(not(internals), doc(hidden))]
 pub mod model;
 #[cfg_attr(not(internals), doc(hidden))]

@@ -43,8 +43,10 @@ pub mod settings;
 pub mod status;
 pub mod subscription;
 pub(crate) mod swing;
+pub(crate) mod table;
 pub(crate) mod tie;
 pub(crate) mod transition;
+pub(crate) mod verdict;
 pub(crate) mod watch;
 pub(crate) mod weight;
 

@@ -37,6 +37,7 @@ mod properties;
 #[cfg(test)]
 pub(crate) mod reference;
 mod sources;
+pub(crate) mod span;
 mod summary;
 mod template;
 pub(crate) mod tilde;

@@ -16,10 +16,10 @@ use std::io;
 use serde_json::json;
 
 use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags};
-use crate::cli::exit::Verdict;
 use crate::error::{Error, Refusal, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::plural::counted;
+use crate::model::verdict::Verdict;
 use crate::wire::archive::layout;
 use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
 use crate::wire::source::{Choice, Source};

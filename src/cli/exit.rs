@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use crate::error::{Error, Result, one_line};
+use crate::model::verdict::Verdict;
 
 /// Exit code when a node or a command has failed, or when the [`Verdict`] is bad.
 pub(super) const FAILED: u8 = 1;
@@ -11,15 +12,6 @@ pub(super) const FAILED: u8 = 1;
 pub(super) const MISCONFIGURED: u8 = 2;
 /// Exit code of a command that has come to no [`Verdict`], for example because the server can't be reached.
 const NO_RESULT: u8 = 3;
-
-/// The result of a command that tests, compares or copies something. One that can't finish returns an error instead.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// All is as it should be.
-    Good,
-    /// Something is wrong or left out, for example because the server has lost data.
-    Bad,
-}
 
 /// Returns the exit code for a verdict, and prints the error if there is none.
 pub(super) fn code(verdict: Result<Verdict>) -> ExitCode {

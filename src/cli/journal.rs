@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use jiff::Zoned;
 
-use crate::cli::exit::Verdict;
 use crate::cli::journal::flags::JournalFlags;
-use crate::cli::namespaces::Namespaces;
+use crate::client::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};
 use crate::model::address::with_port;
 use crate::model::journal::{Entry, Kind};
 use crate::model::plural::counted;
+use crate::model::verdict::Verdict;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
 use source::Source;
 

@@ -28,11 +28,12 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use crate::cli::client::Login;
-use crate::cli::exit::{self, MISCONFIGURED, Verdict, fail, print};
+use crate::cli::exit::{self, MISCONFIGURED, fail, print};
 use crate::cli::migrate::flags::MigrateFlags;
-use crate::cli::reader::{Generation, Reader};
+use crate::client::Login;
+use crate::client::reader::{Generation, Reader};
 use crate::error::Result;
+use crate::model::verdict::Verdict;
 use crate::os::clock::wall_now_us;
 use crate::settings::{Config, Flags, Parsed, environment};
 use crate::store::tools::{self, Job, Owner};

@@ -18,9 +18,9 @@ const WRITERS: &[(&str, &str)] = &[
     ("settings::template", "the settings of `nacre init`"),
     ("cli::configs::pull", "the user's folder of configurations"),
     ("cli::store", "a scratch folder"),
-    ("cli::bench", "a scratch folder"),
-    ("cli::drill::process", "the output of a server"),
-    ("cli::loadgen::report", "reports"),
+    ("measure::bench", "a scratch folder"),
+    ("measure::drill::process", "the output of a server"),
+    ("measure::loadgen::report", "reports"),
 ];
 
 /// The paths of all that creates, changes or removes a file by its name.

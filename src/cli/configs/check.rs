@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::screen::Screen;
-use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 use crate::model::configuration::Kind;
+use crate::model::verdict::Verdict;
 use crate::wire::source::Source;
 
 pub(super) fn run(mut source: Source, screen: &mut Screen) -> Result<Verdict> {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::ColorChoice;
 
-use crate::cli::span::span;
 use crate::model::configuration::Dialect;
 use crate::settings::flags::dialect;
+use crate::settings::span::span;
 
 /// Text below the help of this command.
 pub(crate) const HELP: &str = "\

@@ -8,9 +8,9 @@ use std::path::Path;
 use serde_json::json;
 
 use super::screen::Screen;
-use crate::cli::exit::Verdict;
 use crate::error::{Error, Result};
 use crate::import::folder;
+use crate::model::verdict::Verdict;
 use crate::os::names;
 use crate::wire::archive::layout::{self, MANIFEST_FILE};
 use crate::wire::archive::pulled::Earlier;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::cli::namespaces::Namespaces;
+use crate::client::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::wire::change_set::{Action, Entry, Field, Listed, Plan, Spared};
 

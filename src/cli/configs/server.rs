@@ -8,10 +8,11 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::flags::{ConfigsFlags, SourceFlags};
-use crate::cli::client::{Client, Login, Reply};
-use crate::cli::endpoint::{Endpoint, Fault, encoded};
-use crate::cli::namespaces::Namespaces;
-use crate::cli::{migrate, reader};
+use crate::cli::migrate;
+use crate::client::endpoint::{Endpoint, Fault, encoded};
+use crate::client::namespaces::Namespaces;
+use crate::client::reader;
+use crate::client::{Client, Login, Reply};
 use crate::error::{Error, Result};
 use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
 use crate::wire::json;

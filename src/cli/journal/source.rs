@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use super::flags::JournalFlags;
-use crate::cli::client::{Client, Login};
-use crate::cli::endpoint::Endpoint;
-use crate::cli::namespaces::Namespaces;
+use crate::client::endpoint::Endpoint;
+use crate::client::namespaces::Namespaces;
+use crate::client::{Client, Login};
 use crate::error::{Error, Result};
 use crate::journal::{Database, Filter, MAX_PAGE, Page, Past, Visible};
 use crate::model::ServiceKey;

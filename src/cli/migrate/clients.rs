@@ -11,8 +11,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use serde_json::Value;
 
 use super::report::Harvest;
-use crate::cli::endpoint::encoded;
-use crate::cli::reader::{Found, Generation, Reader, member, text};
+use crate::client::endpoint::encoded;
+use crate::client::reader::{Found, Generation, Reader, member, text};
 use crate::error::Result;
 use crate::model::address::canonical;
 use crate::model::lifetime::ConnectedClient;

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use crate::cli::client::Login;
-use crate::cli::endpoint::encoded;
-use crate::cli::reader::{Found, Generation, Listed, Reader, member, text};
+use crate::client::Login;
+use crate::client::endpoint::encoded;
+use crate::client::reader::{Found, Generation, Listed, Reader, member, text};
 use crate::error::{Error, Result};
 use crate::model::address::ip_of;
 use crate::model::configuration::variant::Rule;

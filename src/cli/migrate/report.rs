@@ -5,11 +5,11 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::changes::Fingerprints;
-use crate::cli::loadgen::report::Table;
-use crate::cli::reader::Reader;
+use crate::client::reader::Reader;
 use crate::error::one_line;
 use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
+use crate::model::table::Table;
 use crate::model::{Row, RowKey};
 use crate::store::tools::check_row;
 

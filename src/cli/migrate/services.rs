@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use super::clients::{self, Clients, Holder};
 use super::report::Harvest;
-use crate::cli::reader::catalog::{self, Service, cluster_name};
-use crate::cli::reader::{Reader, member, text};
+use crate::client::reader::catalog::{self, Service, cluster_name};
+use crate::client::reader::{Reader, member, text};
 use crate::error::Result;
 use crate::model::address::{canonical, with_port};
 use crate::model::fact::{Stamp, Version};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::report::Harvest;
-use crate::cli::endpoint::encoded;
-use crate::cli::reader::{Generation, LARGE_PAGE, Reader, catalog, text};
+use crate::client::endpoint::encoded;
+use crate::client::reader::{Generation, LARGE_PAGE, Reader, catalog, text};
 use crate::error::Result;
 use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD, is_ldap_user};
 use crate::model::command::Switch;

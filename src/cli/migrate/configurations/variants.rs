@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{ENCRYPTED, Name, Packed, pack};
-use crate::cli::endpoint::encoded;
-use crate::cli::reader::{Found, Generation, Reader, member, text};
+use crate::client::endpoint::encoded;
+use crate::client::reader::{Found, Generation, Reader, member, text};
 use crate::error::Result;
 use crate::model::configuration::Text;
 use crate::model::configuration::variant::{BETA, Rule, name_for_tag, tag_in};
