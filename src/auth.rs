@@ -206,12 +206,8 @@ impl ServerIdentity {
 
 impl Auth {
     /// Creates the part of this node that checks logins and rights. Fails if the name of the server identity is no
-    /// valid header name, or if the system can't provide random numbers.
-    pub fn new(options: Options) -> Result<Self> {
-        Self::with_areas(options, &[])
-    }
-
-    /// Like [`new`](Self::new), but `areas` need logins even if the options switch them off.
+    /// valid header name, or if the system can't provide random numbers. `areas` need logins even if the options switch
+    /// them off.
     pub(crate) fn with_areas(options: Options, areas: &[Area]) -> Result<Self> {
         let queue = || WorkQueue::new(1, MAX_WAITING_LOGINS, "too many logins at once, try again later");
         Ok(Self {
@@ -227,12 +223,8 @@ impl Auth {
     }
 
     /// Replaces the options for all requests that arrive from now on. Tokens that were already issued stay valid if the
-    /// secret key stays the same. If this function fails, the old options stay in force.
-    pub fn replace(&self, options: Options) -> Result<()> {
-        self.replace_with_areas(options, &[])
-    }
-
-    /// Like [`replace`](Self::replace), but `areas` need logins even if the options switch them off.
+    /// secret key stays the same. If this function fails, the old options stay in force. `areas` need logins even if
+    /// the options switch them off.
     pub(crate) fn replace_with_areas(&self, options: Options, areas: &[Area]) -> Result<()> {
         let guarded = guarded(&options, areas);
         let policy = Policy::new(options, Some(self.policy().keyring.clone()))?;

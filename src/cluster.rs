@@ -275,13 +275,8 @@ impl Cluster {
         Ok(answer)
     }
 
-    /// Adds the data that the owner of a service returned with its answer to a forwarded request. The client can then
-    /// read its own change from this node as soon as it has the answer.
-    pub async fn merge(&self, facts: Facts) -> Result<()> {
-        self.merge_from("", facts).await
-    }
-
-    /// Like [`merge`](Self::merge), for data that have come from the member at `from`.
+    /// Adds the data that the owner of a service, at the address `from`, has returned with its answer to a forwarded
+    /// request. The client can then read its own change from this node as soon as it has the answer.
     pub(crate) async fn merge_from(&self, from: &str, mut facts: Facts) -> Result<()> {
         let questions = self.registry.screen(ownership::hash(from), &mut facts);
         questions.into_iter().for_each(|(_, key)| self.changes.add(key));

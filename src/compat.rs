@@ -1,13 +1,19 @@
 //! Keeps the Rust paths and items of earlier releases that nacre itself doesn't need.
 //!
-//! Nothing imports this module. Each item appears at its released path by a hidden `pub use`. A short method
-//! that needs the private fields of its type stays with that type.
+//! The program calls nothing here. Each item appears at its released path by a hidden `pub use`. A method that needs the
+//! insides of its type stays with that type, and so does what tests, benchmarks and fuzzers use to run a part alone.
 
+pub(crate) mod api;
+pub(crate) mod codec;
+pub(crate) mod commands;
 pub mod holders;
 pub(crate) mod http;
 mod lifetime;
 pub(crate) mod node;
+mod parts;
+mod store;
 mod updates;
+pub(crate) mod wire;
 
 pub use crate::cli::{configs, journal as recall, migrate};
 

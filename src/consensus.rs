@@ -205,23 +205,13 @@ struct Running {
 
 impl Consensus {
     /// Starts this node's part in the Raft group. Call this before the node accepts requests. From then on, messages of
-    /// other members must be passed to [`handle_message`](Self::handle_message).
+    /// other members must be passed to [`handle_aging`](Self::handle_aging). The log and the snapshots share the
+    /// `budget` on the disk with the store.
     ///
     /// Returns `None` if the node runs alone and has never been in a group. It then needs no Raft.
     ///
     /// # Errors
     /// [`Error::Setup`] if the folder can't be used or was written by a newer version.
-    pub async fn start(
-        options: Options,
-        apply: Arc<dyn Apply>,
-        registry: Arc<Registry>,
-        members: Arc<Members>,
-        transport: Arc<dyn Transport>,
-    ) -> Result<Option<Self>> {
-        Self::start_in(Arc::default(), options, apply, registry, members, transport).await
-    }
-
-    /// Like [`start`](Self::start), but the log and the snapshots share the `budget` on the disk with the store.
     pub(crate) async fn start_in(
         budget: Arc<DiskBudget>,
         options: Options,
@@ -369,16 +359,11 @@ impl Consensus {
     }
 
     /// Handles a message from another member of the Raft group. `body` is the body of the HTTP request, and the result
-    /// is the body of the response.
+    /// is the body of the response. `is_old` says whether the message has waited through a pause of this node. Its
+    /// command is then neither appended nor sent on to the next leader, because its client may have given up.
     ///
     /// # Errors
     /// [`Error::Input`] if the body is not a valid message.
-    pub async fn handle_message(&self, body: &[u8]) -> Result<Bytes> {
-        self.handle_aging(body, || false).await
-    }
-
-    /// Like [`handle_message`](Self::handle_message). `is_old` says whether the message has waited through a pause of this
-    /// node. Its command is then neither appended nor sent on to the next leader, because its client may have given up.
     pub(crate) async fn handle_aging(&self, body: &[u8], is_old: impl Fn() -> bool) -> Result<Bytes> {
         let envelope = Envelope::decode(body)?;
         let is_command = matches!(envelope.request, Request::Propose(_));

@@ -90,11 +90,6 @@ pub struct Grpc {
 impl Grpc {
     /// Creates the service. Call this after the registry was restored, because the restored instances wait for the
     /// return of their clients.
-    pub fn new(app: Arc<App>) -> Self {
-        Self::waiting(app, Waits { return_ms: None, override_ms: 60_000 })
-    }
-
-    /// Works like [`new`](Self::new), with the configured waits.
     pub(crate) fn waiting(app: Arc<App>, waits: Waits) -> Self {
         Self {
             instances: Connected::new(Arc::clone(&app), waits),

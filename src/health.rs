@@ -153,30 +153,10 @@ pub struct Health {
 
 impl Health {
     /// Starts the threads that watch the health of instances. All instances that the node has read from the disk must
-    /// already be in `inbox`.
+    /// already be in `inbox`. Only those that `reach` allows are checked, `in_flight` at a time.
     ///
     /// # Errors
     /// [`Error::Setup`] if a thread can't be started.
-    pub fn start(
-        registry: Arc<Registry>,
-        commit: Commit,
-        clock: AwakeClock,
-        inbox: Inbox,
-        options: Options,
-    ) -> Result<Self> {
-        Self::start_within(
-            (Reach::default(), checks::IN_FLIGHT),
-            Patience { away_ms: expiry::AWAY_MS, isolation: None },
-            registry,
-            commit,
-            clock,
-            inbox,
-            options,
-        )
-    }
-
-    /// Works like [`Health::start`], but only checks the persistent instances that `reach` allows, `in_flight` at a
-    /// time.
     pub(crate) fn start_within(
         (reach, in_flight): (Reach, usize),
         Patience { away_ms, isolation }: Patience,

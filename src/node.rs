@@ -47,8 +47,8 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+pub use new_password::check_user;
 pub(crate) use new_password::leave_password;
-pub use new_password::{check_user, set_password};
 pub use options::Options;
 pub(crate) use owner::{Controls, VERBS, Verb};
 pub(crate) use parts::Parts;
@@ -57,7 +57,7 @@ pub(crate) use serve::{Addresses, Serving};
 use tokio::sync::oneshot;
 
 #[doc(hidden)]
-pub use crate::compat::node::*;
+pub use crate::compat::{commands::set_password, node::*};
 pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::settings::Config;

@@ -160,16 +160,11 @@ impl Push {
     }
 
     /// Creates or renews a subscription. Returns `false` if the client gets no datagrams, because its address can't be
-    /// used, because there are too many subscriptions, or because the last datagrams have not arrived. Then the client only
-    /// learns of changes when it asks for the list again.
+    /// used, because there are too many subscriptions, or because the last datagrams have not arrived. Then the client
+    /// only learns of changes when it asks for the list again. `proof` is kept with the subscription.
     ///
     /// Call this method before reading the list for the answer. Then every change is either in that list or sent in a
     /// datagram.
-    pub fn subscribe(&self, service: ServiceKey, request: &SubscribeRequest<'_>) -> bool {
-        self.subscribe_with(service, request, None)
-    }
-
-    /// Like [`subscribe`](Self::subscribe), and keeps `proof` with the subscription.
     pub(crate) fn subscribe_with(
         &self,
         service: ServiceKey,

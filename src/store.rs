@@ -46,7 +46,6 @@ mod error;
 mod format1;
 mod options;
 pub(crate) mod raft_log;
-mod released;
 mod report;
 mod targets;
 #[cfg(test)]
@@ -291,13 +290,13 @@ impl Store {
     }
 
     /// Replaces the whole content of the store by `rows`, and returns when all of them are on disk. Only command-line
-    /// tools such as `nacre store compact` call this. A running node calls [`compact`](Self::compact), which copies a
-    /// few rows at a time, so that other writes don't have to wait long.
+    /// tools such as `nacre store compact` call this. A running node calls [`try_compact`](Self::try_compact), which
+    /// copies a few rows at a time, so that other writes don't have to wait long.
     fn rewrite(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<()> {
         if let Some(disk) = &mut self.disk {
             disk.log.mark_doubtful();
         }
-        self.start_generation(rows).map(drop)
+        self.try_start_generation(rows).map(drop).map_err(StoreError::into_error)
     }
 
     /// Writes `rows` as one batch, so that either all of them are stored or none. The batch also contains the rows that

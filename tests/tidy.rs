@@ -130,7 +130,28 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("cli::configs", &["client", "settings", "wire", "import"]),
     ("cli::journal", &["client", "settings", "journal"]),
-    ("compat", &["cli", "measure", "settings", "api", "auth", "http", "registry"]),
+    (
+        "compat",
+        &[
+            "cli",
+            "measure",
+            "node",
+            "http",
+            "grpc",
+            "api",
+            "auth",
+            "net",
+            "health",
+            "push",
+            "cluster",
+            "consensus",
+            "commit",
+            "store",
+            "registry",
+            "wire",
+            "settings",
+        ],
+    ),
     ("main", &["run_cli"]),
     ("build", &[]),
     ("guide", &[]),
@@ -144,6 +165,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     (
         "hyper",
         &[
+            "compat::http",
             "auth",
             "api::traffic",
             "console",
@@ -173,9 +195,9 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ),
     ("ldap3", &["outside::directory", "settings::outside"]),
     ("proxy_header", &["net::proxy"]),
-    ("tonic", &["grpc", "measure::loadgen::client"]),
+    ("tonic", &["grpc", "compat::codec", "measure::loadgen::client"]),
     ("h2", &["measure::loadgen::client"]),
-    ("prost", &["grpc"]),
+    ("prost", &["grpc", "compat::codec"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal", "settings::outside"]),
     ("similar", &["api::configurations::diff"]),
@@ -202,7 +224,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
 
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
 const STATUS_CHOOSERS: &[&str] =
-    &["http::reply", "http::server", "net::tls", "api::traffic", "http::body", "grpc::stream"];
+    &["http::reply", "http::server", "net::tls", "api::traffic", "http::body", "grpc::stream", "compat::http"];
 const STATUS_READERS: &[&str] = &["measure::loadgen", "cluster::peer", "health"];
 
 /// The modules that translate requests. They reach the state of the node only through `api`.

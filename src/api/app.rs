@@ -88,7 +88,8 @@ pub struct App {
 }
 
 impl App {
-    /// Returns what the use cases share beyond the public fields.
+    /// Returns what the use cases share beyond the public fields. Programs build an `App` with a literal, so it can't gain
+    /// a field. The state rides in the console, because that is its only part that is made from the settings.
     pub(crate) fn state(&self) -> &NodeState {
         &self.console.for_app
     }
@@ -141,12 +142,6 @@ impl App {
     /// members disagree with that. The time of a list comes from [`push::list::now_ms`](crate::push::list::now_ms).
     pub(crate) fn date_ms(&self) -> u64 {
         crate::commit::date_ms()
-    }
-
-    /// The released name of `date_ms`.
-    #[doc(hidden)]
-    pub fn wall_now_ms(&self) -> u64 {
-        self.date_ms()
     }
 
     /// Returns the date of a change that has only a stamp, both in ms.

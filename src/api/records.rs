@@ -8,7 +8,6 @@ use std::sync::Arc;
 use super::state::NodeState;
 use crate::commit::StoreStats;
 use crate::model::restart::Restart;
-use crate::settings::{AddedSettings, Config};
 use crate::telemetry::history::History;
 use events::Events;
 use summary::Summaries;
@@ -24,20 +23,11 @@ pub struct Console {
     /// Counters of the store.
     pub store: Arc<StoreStats>,
     pub(crate) summaries: Summaries,
-    /// This is not the console's. It only travels here to [`App::state`](super::App::state), because no other part of an
-    /// `App` that a program builds itself is made from the settings.
+    /// This is not the console's, see [`App::state`](super::App::state).
     pub(super) for_app: Arc<NodeState>,
 }
 
 impl Console {
-    /// Collects the data that the web console shows. The node has just been started with `config`, so there are no
-    /// samples for the charts yet.
-    pub fn new(restart: Restart, events: Arc<Events>, store: Arc<StoreStats>, config: &Config) -> Self {
-        let added =
-            AddedSettings::of(config).inspect_err(|error| tracing::error!(%error, "some settings are not used"));
-        Self::with_state(restart, events, store, NodeState::new(config, added.ok().as_ref()))
-    }
-
     pub(crate) fn with_state(
         restart: Restart,
         events: Arc<Events>,

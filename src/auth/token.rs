@@ -97,12 +97,7 @@ impl Tokens {
         signed.ok_or_else(|| Error::Refused("the token could not be signed".into()))
     }
 
-    /// Verifies `token` and returns its content. `now_s` is the current time in seconds since 1970.
-    pub fn read(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
-        self.read_bound(token, now_s).map(|(claims, _)| claims)
-    }
-
-    /// Like [`read`](Self::read), and also returns the digest of the password with which the token ends.
+    /// Verifies `token` at the Unix time `now_s`. Returns its content, and the digest of the password that it is bound to.
     pub(crate) fn read_bound(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
         let json = signature::verify(&self.key, token).ok_or(TokenError::Invalid)?;
         let Content { sub, exp, pwd, pwh } = serde_json::from_slice(&json).map_err(|_| TokenError::Invalid)?;

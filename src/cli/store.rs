@@ -132,13 +132,9 @@ pub struct DataFlags {
 
 impl StoreCommand {
     /// Returns where the data of the node are, and the file to export to or to import from. The file is `None` for
-    /// standard output or standard input. The error says which argument is missing or superfluous.
-    pub fn paths(&self) -> Result<(DataFlags, Option<PathBuf>), String> {
-        self.paths_with(None)
-    }
-
-    /// Does the same as [`paths`](Self::paths) for a command line that may have `--data-dir`.
-    fn paths_with(&self, data_dir: Option<PathBuf>) -> Result<(DataFlags, Option<PathBuf>), String> {
+    /// standard output or standard input. The error says which argument is missing or superfluous. `data_dir` is the
+    /// value of `--data-dir`.
+    pub(crate) fn paths_with(&self, data_dir: Option<PathBuf>) -> Result<(DataFlags, Option<PathBuf>), String> {
         let (DataFlags { dir: first, home }, second) = match self.clone() {
             Self::Inspect { data, .. }
             | Self::Verify { data, .. }

@@ -18,19 +18,12 @@ pub struct ClusterTime {
 }
 
 impl ClusterTime {
-    /// Creates the clock on the node with the number `node`. `wall_ms` is the current Unix time. This clock may be
-    /// ahead of the Unix time, because it adopts later times from other nodes. `ahead_ms` is the difference that it had
-    /// before the node stopped.
-    pub fn new(node: u32, wall_ms: u64, ahead_ms: u64) -> Self {
-        Self::showing(node, wall_ms.saturating_add(ahead_ms).saturating_mul(1_000))
-    }
-
     /// Like [`new`](Self::new), but reads the system clock itself, to the microsecond.
     pub(super) fn ahead_by(node: u32, ahead_ms: u64) -> Self {
         Self::showing(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
     }
 
-    fn showing(node: u32, time_us: u64) -> Self {
+    pub(crate) fn showing(node: u32, time_us: u64) -> Self {
         Self { clock: ClusterClock::new(node, time_us), began: Instant::now() }
     }
 

@@ -6,17 +6,14 @@
 
 use std::collections::HashMap;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len, message};
 use tonic::Status;
-use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// For each stream, tonic reserves this many bytes of memory to read messages, and as many to write them. This is
-/// little, because most messages are short and every client keeps a stream open.
-const BUFFER_BYTES: usize = 512;
-/// When this many bytes are waiting, they are written to the connection before further messages are encoded.
-const WRITE_AT_BYTES: usize = 32 << 10;
+#[doc(hidden)]
+pub use crate::compat::codec::PayloadCodec;
+
 /// The maximum size of the type and the headers of a message, in bytes.
 const MAX_METADATA_BYTES: usize = 64 << 10;
 /// The largest number of headers in a message. The port for HTTP has the same limit.
@@ -126,51 +123,6 @@ impl Payload {
     /// Returns the JSON text.
     pub fn json(&self) -> &[u8] {
         self.body.as_ref().map_or(&[], |body| &body.value)
-    }
-}
-
-/// Tells tonic how to read and write a [`Payload`].
-#[derive(Debug, Clone, Copy, Default)]
-pub struct PayloadCodec;
-
-impl Codec for PayloadCodec {
-    type Encode = Payload;
-    type Decode = Payload;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
-}
-
-impl Encoder for PayloadCodec {
-    type Item = Payload;
-    type Error = Status;
-
-    fn encode(&mut self, payload: Payload, to: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        payload.encode(to).map_err(|error| Status::internal(error.to_string()))
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, WRITE_AT_BYTES)
-    }
-}
-
-impl Decoder for PayloadCodec {
-    type Item = Payload;
-    type Error = Status;
-
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> Result<Option<Payload>, Status> {
-        Payload::read(from.copy_to_bytes(from.remaining())).map(Some)
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, WRITE_AT_BYTES)
     }
 }
 

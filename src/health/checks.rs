@@ -55,31 +55,12 @@ pub struct Checks {
 
 impl Checks {
     /// Starts the thread that checks persistent instances. It only checks services that this node owns. All instances
-    /// that the node has read from the disk must already be in `inbox`.
+    /// that the node has read from the disk must already be in `inbox`. Only those that `reach` allows are checked,
+    /// `in_flight` at a time.
     ///
     /// # Errors
     /// [`Error::Setup`] if the thread or its runtime can't be started.
-    pub fn start(
-        commit: Commit,
-        clock: AwakeClock,
-        inbox: Inbox,
-        params: SharedParams,
-        counters: Arc<HealthCounters>,
-        is_owner: IsOwner,
-    ) -> Result<Self> {
-        Self::start_within(
-            (Reach::default(), IN_FLIGHT),
-            commit,
-            clock,
-            inbox,
-            params,
-            counters,
-            (is_owner, Box::new(|_| false)),
-        )
-    }
-
-    /// Works like [`Checks::start`], but only checks the instances that `reach` allows, `in_flight` at a time.
-    pub(super) fn start_within(
+    pub(crate) fn start_within(
         (reach, in_flight): (Reach, usize),
         commit: Commit,
         clock: AwakeClock,

@@ -37,7 +37,7 @@ const ANSWER_MS: u64 = 500;
 /// How long an instance stays registered if its client was connected to another node and no node hears from the client
 /// any more, in ms. The other node has probably died then. If its machine has vanished from the network, clients take
 /// up to 22 s to notice that. Nacos waits for the same time (`spec/grpc.md` 11 to 13).
-pub(super) const AWAY_MS: u64 = 180_000;
+pub(crate) const AWAY_MS: u64 = 180_000;
 /// Longest time in ms before an instance is checked again. A timer holds a reference to its instance, so this also
 /// limits how long a removed instance stays in memory.
 const FURTHEST_MS: u64 = 100_000;

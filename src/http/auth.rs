@@ -18,7 +18,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::AUTHORIZATION;
 
-use super::call::{Call, Caller};
+use super::call::Call;
 use super::cors::{self, ACCESS_TOKEN};
 use super::ns::instance;
 use super::params::Params;
@@ -44,7 +44,7 @@ const BASIC: &[u8] = b"Basic ";
 
 /// Has a request admitted without waiting. After a denial, call [`admit_slowly`].
 #[inline]
-pub(super) fn admit(call: &Call<'_>, access: Access) -> Result<Admitted, Denial> {
+pub(crate) fn admit(call: &Call<'_>, access: Access) -> Result<Admitted, Denial> {
     admit_with(call, access, || credentials(call, access))
 }
 
@@ -114,7 +114,7 @@ pub(super) async fn admit_slowly(
 
 /// Gives a request without a token a second chance with its password, which can take 50 ms. Returns the new decision, or
 /// the answer if the password can't be checked now.
-async fn try_password(
+pub(crate) async fn try_password(
     call: &Call<'_>,
     access: Access,
     decision: Result<Admitted, Denial>,
@@ -137,7 +137,7 @@ fn logged(call: &Call<'_>, refusal: Reply) -> Reply {
     refusal
 }
 
-fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
+pub(crate) fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
     let reply = logged(call, Reply::forbidden(&denial.message(), call.path));
     match denial {
         Denial::Rights(Refusal::Forbidden(needed)) => reply.naming_needed_right(needed),
@@ -146,15 +146,6 @@ fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
 }
 
 impl Auth {
-    /// Finds out which user or node sends a request. Refuses the request if that caller lacks the rights `access`.
-    pub async fn admit(&self, call: &Call<'_>, access: Access) -> Result<Caller, Reply> {
-        self.refuse_stranger(call.app, access, call.path, call.headers, call.peer).map_or(Ok(()), Err)?;
-        let admitted =
-            try_password(call, access, admit(call, access)).await?.map_err(|denial| refusal(call, &denial))?;
-        let other = if admitted.is_member() { Caller::Peer } else { Caller::Anybody };
-        Ok(admitted.user().cloned().map_or(other, Caller::User))
-    }
-
     /// Returns the user whose valid token is in the request. The rights of that user are not checked.
     pub fn user(&self, call: &Call<'_>) -> Option<Arc<str>> {
         self.user_of(call.app, &token_of(call)?)
@@ -167,18 +158,6 @@ impl Auth {
         let need = Need { status: None, area: if is_form { Area::Admin } else { Area::Console }, access };
         let login = || user.map(|user| accounts::login(app, user)).into();
         api::admit::would_admit(app, need, login, |target| target.names(params))
-    }
-
-    /// Checks whether a client with `token` has the rights `access` for a request with these parameters.
-    ///
-    /// # Errors
-    /// [`Error::Denied`](crate::error::Error::Denied) if the token is missing or invalid, or if its owner lacks a right.
-    pub fn check(&self, app: &App, token: Option<&str>, access: Access, params: &Params<'_>) -> Result<()> {
-        if self.is_enabled() {
-            let need = Need { status: None, area: Area::Clients, access };
-            api::admit(app, need, || Credentials::of_token(token), |target| target.names(params))?;
-        }
-        Ok(())
     }
 
     /// Collects from a request everything that is needed to check this password, such as the stored hash and the

@@ -35,9 +35,9 @@ type Pair<'a> = (Cow<'a, str>, Cow<'a, str>);
 /// before the form in the body. Names are case-sensitive.
 #[derive(Debug, Default)]
 pub struct Params<'a> {
-    pairs: Vec<Pair<'a>>,
+    pub(crate) pairs: Vec<Pair<'a>>,
     /// The index of a parameter that had bytes which are no text in its charset.
-    garbled: Option<usize>,
+    pub(crate) garbled: Option<usize>,
 }
 
 /// The format in which a request body contains parameters.
@@ -73,12 +73,6 @@ fn media_type(content_type: &HeaderValue) -> &[u8] {
 }
 
 impl<'a> Params<'a> {
-    /// Creates parameters from pairs of names and values. They are needed to check the rights for a gRPC request in the
-    /// same way as for an HTTP request.
-    pub fn of_pairs<const N: usize>(pairs: [(&'a str, &'a str); N]) -> Self {
-        Self { pairs: pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(), garbled: None }
-    }
-
     /// Reads the parameters in the query of a URL.
     pub fn of_query(query: Option<&'a str>) -> Self {
         Self::read(&Method::GET, query, None, &[]).unwrap_or_default()

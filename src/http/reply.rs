@@ -327,7 +327,7 @@ impl Reply {
         }
     }
 
-    fn caused(status: StatusCode, fault: &str) -> Self {
+    pub(crate) fn caused(status: StatusCode, fault: &str) -> Self {
         Self::new(status, Some(TEXT), format!("caused: {fault};"))
     }
 

@@ -39,6 +39,8 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::server::{Journal, Server};
+#[doc(hidden)]
+pub use crate::compat::commands::bench as run;
 use crate::error::{Error, Result};
 use crate::measure::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
 use crate::measure::loadgen::fleet::{Fleet, MAX_INSTANCES};
@@ -76,11 +78,6 @@ const QUICK: &str = "This quick run only shows that everything works. To compare
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when something can't be measured.
-pub fn run(flags: &BenchFlags) -> Result<Verdict> {
-    run_with(flags, &LightnessFlags::default())
-}
-
-/// Does the same as [`run`], and also takes the flags of the part `lightness`.
 pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
     check_system("bench")?;
     if flags.bare_server {

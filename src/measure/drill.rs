@@ -41,6 +41,8 @@ use self::process::ServerProcess;
 use self::report::DrillFigures;
 use self::round::Drill;
 use self::timeline::Timeline;
+#[doc(hidden)]
+pub use crate::compat::commands::drill as run;
 use crate::error::{Error, Result};
 use crate::measure::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
 use crate::measure::loadgen::client::Session;
@@ -52,11 +54,6 @@ use crate::model::verdict::Verdict;
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when the server can't be started, stopped or used.
-pub fn run(flags: &DrillFlags) -> Result<Verdict> {
-    run_with(flags, &ConfigDrillFlags::default())
-}
-
-/// Does the same as [`run`], and also takes the flags of the drill for configurations.
 pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
     check_system("drill")?;
     check_spans(flags)?;

@@ -79,7 +79,7 @@ pub struct Conn {
     /// this phase began, in ms since the server started. Only the tasks that serve the connection change this value.
     state: AtomicU64,
     /// The memory of the current HTTP request.
-    body: Mutex<Option<Charge>>,
+    pub(crate) body: Mutex<Option<Charge>>,
     /// Whether `body` has a charge. Most requests have none, and this saves them the lock.
     has_body: AtomicBool,
     /// The place in memory and the size of the current HTTP answer.
@@ -180,8 +180,8 @@ impl Conn {
         }
     }
 
-    /// Counts `bytes` more memory for the current request, until its HTTP answer has been sent or
-    /// [`give_back`](Self::give_back) is called. If all clients together take too much, the server closes connections.
+    /// Counts `bytes` more memory for the current request, until its HTTP answer has been sent. If all clients together
+    /// take too much, the server closes connections.
     pub fn keep_body(&self, bytes: usize) {
         if bytes > 0 {
             self.has_body.store(true, Ordering::Relaxed);
@@ -320,13 +320,6 @@ impl Conn {
     /// Records that the client keeps the connection open for as long as it lives.
     pub fn keep_open(&self) {
         self.enter(Phase::Lasting);
-    }
-
-    /// Records that `bytes` of memory are free again, because a request was answered.
-    pub fn give_back(&self, bytes: usize) {
-        if let Some(charge) = &*self.body.lock() {
-            charge.resize(|kept| kept.saturating_sub(bytes));
-        }
     }
 
     /// Closes the connection at once.

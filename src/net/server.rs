@@ -140,7 +140,7 @@ struct Shared {
 
 /// The places that two ports share, because the process may not open enough files to fill both.
 #[derive(Debug, Clone)]
-struct Pool {
+pub(crate) struct Pool {
     places: Arc<Semaphore>,
     ports: [Arc<Connections>; 2],
 }
@@ -169,12 +169,6 @@ impl Drop for CutOnDrop<'_> {
 }
 
 impl Server {
-    /// Creates a server that doesn't run yet. [`run`](Self::run) starts it.
-    pub fn new(limits: Limits) -> Self {
-        let budget = Budget::new(limits.max_body_memory);
-        Self::with_connections(limits, Connections::new(budget).into(), None)
-    }
-
     /// Creates the servers for two ports. They share the `max_body_memory` of the first one, and their trusted proxies.
     /// Together they keep at most `total` connections open.
     pub(crate) fn pair(first: Limits, second: Limits, total: usize) -> (Self, Self) {
@@ -193,7 +187,7 @@ impl Server {
         Self::with_connections(limits, connections.into(), None)
     }
 
-    fn with_connections(limits: Limits, connections: Arc<Connections>, pool: Option<Pool>) -> Self {
+    pub(crate) fn with_connections(limits: Limits, connections: Arc<Connections>, pool: Option<Pool>) -> Self {
         let all_places = u32::try_from(limits.max_connections).unwrap_or(u32::MAX).max(1);
         let shared = Shared {
             connections,

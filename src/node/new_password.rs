@@ -50,16 +50,6 @@ pub fn check_user(config: &Config, user: &str) -> Result<()> {
     Err(Error::Input(format!("there is no user {user} in {}", config.data_dir.display())))
 }
 
-/// Gives `user` a new password when the node with this data folder next starts or receives SIGHUP. An empty `password`
-/// stands for a random one. Returns the password.
-///
-/// # Errors
-/// [`Error::Setup`] when there is no such data folder or when the file can't be written, and [`Error::Input`] for the
-/// filler password of an LDAP user.
-pub fn set_password(data_dir: &Path, user: &str, password: &str) -> Result<String> {
-    leave_password(data_dir, user, password, None).map(|left| left.password)
-}
-
 /// A password that waits for its node.
 pub(crate) struct Waiting {
     pub(crate) password: String,
@@ -67,7 +57,12 @@ pub(crate) struct Waiting {
     pub(crate) is_same: bool,
 }
 
-/// Works like [`set_password`], for a node that may have a secret `token_key` in its settings.
+/// Gives `user` a new password when the node with this data folder next starts or receives SIGHUP. An empty `password`
+/// stands for a random one. Returns the password. The node may have a secret `token_key` in its settings.
+///
+/// # Errors
+/// [`Error::Setup`] when there is no such data folder or when the file can't be written, and [`Error::Input`] for the
+/// filler password of an LDAP user.
 pub(crate) fn leave_password(data_dir: &Path, user: &str, password: &str, token_key: Option<&[u8]>) -> Result<Waiting> {
     filler::check_new_password(user, password)?;
     let known = if password.is_empty() { Vec::new() } else { known_hashes(data_dir, user) };

@@ -14,6 +14,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::commit::Commit;
+#[doc(hidden)]
+pub use crate::compat::wire::list;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{DatedList, ListForm, ListKey, Protection, Registry, Service, ServiceView, Slot};
@@ -50,13 +52,6 @@ pub(crate) fn with_further_entries(instances: Vec<Held>) -> Vec<Held> {
     all
 }
 
-/// Returns the list of instances of a service as JSON, built for the parameters in `key`. `now_ms` returns the current
-/// Unix time in ms. The list carries that time, or a later one if another list of the service already had it.
-pub fn list(service: &Service, key: &ListKey<'_>, now_ms: impl FnOnce() -> u64) -> Bytes {
-    let now_ms = now_ms();
-    service.list_at(key, now_ms).unwrap_or_else(|| build_and_keep(service, &service.view(), key, now_ms)).joined()
-}
-
 /// Returns the same list as [`list`] without copying it. Its text is printed once for each state of the service.
 /// Fails if the list is too large for an answer.
 pub(crate) fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result<DatedList> {
@@ -76,7 +71,7 @@ pub(crate) fn check_size(service: &Service, view: &ServiceView, key: &ListKey<'_
     })
 }
 
-fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKey<'_>, now_ms: u64) -> DatedList {
+pub(crate) fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKey<'_>, now_ms: u64) -> DatedList {
     let bytes = build(service, view, key, "", now_ms);
     service.keep_list(view, key, &bytes);
     DatedList::new(bytes)

@@ -58,12 +58,7 @@ pub struct Sender {
 impl Sender {
     /// Starts the thread that notifies subscribers of the changes in `push`. The thread also passes new and ended
     /// subscriptions to `commit`, which writes them to disk. The datagrams are sent from the local address `bind`. With
-    /// `None`, the operating system chooses the address.
-    pub fn start(push: Push, registry: Arc<Registry>, commit: Commit, bind: Option<IpAddr>) -> Result<Self> {
-        Self::start_with(push, registry, commit, bind, Box::new(|_, _| true), Arc::default())
-    }
-
-    /// Like [`start`](Self::start), but a subscription ends when `gate` refuses a datagram for it, and
+    /// `None`, the operating system chooses the address. A subscription ends when `gate` refuses a datagram for it, and
     /// the datagrams obey `faults`.
     pub(crate) fn start_with(
         push: Push,

@@ -227,18 +227,6 @@ impl RaftLog {
         saved.map(drop).map_err(|error| format!("{SNAPSHOT} can't be written: {error}"))
     }
 
-    /// Removes the snapshot durably. After an error the snapshot may or may not exist.
-    pub fn remove_snapshot(&mut self) -> Result<(), String> {
-        self.snapshots.remove().map_err(|error| format!("{SNAPSHOT} can't be removed: {error}"))
-    }
-
-    /// Reads the whole snapshot. A damaged snapshot counts as missing, which is logged as an error.
-    pub fn snapshot(&self) -> Result<Option<Snapshot>, String> {
-        let unreadable = |error: std::io::Error| format!("{SNAPSHOT} can't be read: {error}");
-        let Some((head, body)) = self.snapshots.open().map_err(unreadable)? else { return Ok(None) };
-        Ok(Some(Snapshot { head, body: body.read(0, usize::MAX).map_err(unreadable)? }))
-    }
-
     /// Gives access to the snapshot in pieces.
     pub(crate) fn snapshots(&self) -> &SnapshotStore {
         &self.snapshots

@@ -182,9 +182,9 @@ fn write_store(dir: &Path, raft_log: Option<&OldRaftLog>, progress: &dyn Fn(Prog
 
 fn write_raft_log(dir: &Path, old: OldRaftLog) -> Result<(), String> {
     let mut raft_log = RaftLog::open(dir, Durability::Synced, 0).map_err(|error| error.to_string())?;
-    raft_log.write(old.content)?;
+    raft_log.try_write(old.content).map_err(|error| error.to_string())?;
     // This reads the entries back from the disk.
-    raft_log.rewrite()?;
+    raft_log.try_rewrite().map_err(|error| error.to_string())?;
     old.snapshot.map_or(Ok(()), |snapshot| raft_log.save_snapshot(snapshot))
 }
 

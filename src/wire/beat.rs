@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
 use super::{json, lenient, metadata};
+#[doc(hidden)]
+pub use crate::compat::wire::unknown_answer;
 use crate::error::{Error, Result};
 use crate::model::{DEFAULT_BEAT_INTERVAL_MS, Metadata};
 
@@ -91,12 +93,7 @@ fn print_beat_answer(interval_ms: u64, light_enabled: bool) -> Bytes {
 }
 
 /// Returns the answer to a heartbeat for an unknown instance. The code 20404 makes the client register the instance
-/// again.
-pub fn unknown_answer(interval_ms: u64) -> Bytes {
-    unknown_answer_with(interval_ms, None)
-}
-
-/// Like [`unknown_answer`]. In the API of Nacos 2.x, this answer also says whether light heartbeats are allowed.
+/// again. In the API of Nacos 2.x, it also says whether light heartbeats are allowed.
 pub(crate) fn unknown_answer_with(interval_ms: u64, light_beat_enabled: Option<bool>) -> Bytes {
     json::to_vec(&Answer { client_beat_interval: interval_ms, code: 20_404, light_beat_enabled }).into()
 }

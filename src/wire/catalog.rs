@@ -9,6 +9,8 @@ use super::instance::{FullInstance, Host};
 use super::json::{self, Array, Object};
 use super::metadata::MetadataJson;
 use super::selector::SelectorJson;
+#[doc(hidden)]
+pub use crate::compat::wire::write_with_instances;
 use crate::model::{ClusterSettings, Metadata, ServiceKey, ServiceSettings};
 
 /// One cluster of a service that the console shows.
@@ -143,19 +145,8 @@ pub fn services<'a>(page: impl IntoIterator<Item = ServiceSummary<'a>, IntoIter:
 }
 
 /// Appends a service with all its instances, as one element of a JSON array. The console gets this array if it sends
-/// the parameter `withInstances`. `clusters` are pairs of a cluster's name and its instances.
-pub fn write_with_instances<'a, H>(
-    key: &ServiceKey,
-    service: &Metadata,
-    clusters: impl IntoIterator<Item = (&'a str, H), IntoIter: Clone>,
-    out: &mut Vec<u8>,
-) where
-    H: IntoIterator<Item = Host<'a>, IntoIter: Clone>,
-{
-    write_in_full(key, service, clusters, false, out);
-}
-
-/// Like [`write_with_instances`]. Nacos 2 has further fields, which it never fills.
+/// the parameter `withInstances`. `clusters` are pairs of a cluster's name and its instances. Nacos 2 has further
+/// fields, which it never fills.
 pub(crate) fn write_in_full<'a, H>(
     key: &ServiceKey,
     service: &Metadata,

@@ -4,6 +4,8 @@ use serde::Serialize;
 
 use super::configuration::Api;
 use super::json;
+#[doc(hidden)]
+pub use crate::compat::wire::{namespace as detail, namespaces as list};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::settings::Namespace;
 
@@ -43,12 +45,7 @@ impl<'a> NamespaceJson<'a> {
 }
 
 /// Returns the list of namespaces as JSON. It begins with the public namespace. The others are those that operators
-/// have created, given as pairs of an id and a namespace.
-pub fn list<'a>(created: impl IntoIterator<Item = (&'a str, &'a Namespace)>) -> Vec<u8> {
-    list_counted(created, |_| 0)
-}
-
-/// Like [`list`], with the number of configurations that `count` returns for the id of each namespace.
+/// have created, given as pairs of an id and a namespace. `count` returns the number of configurations for an id.
 pub(crate) fn list_counted<'a>(
     created: impl IntoIterator<Item = (&'a str, &'a Namespace)>,
     count: impl Fn(&str) -> usize,
@@ -60,11 +57,6 @@ pub(crate) fn list_counted<'a>(
 }
 
 /// Returns one namespace with its description as JSON. `None` stands for the public namespace.
-pub fn detail(created: Option<(&str, &Namespace)>) -> Vec<u8> {
-    detail_counted(created, 0)
-}
-
-/// Like [`detail`], with the number of its configurations.
 pub(crate) fn detail_counted(created: Option<(&str, &Namespace)>, config_count: usize) -> Vec<u8> {
     let (shown, description) = match created {
         None => (NamespaceJson::public("Public"), Some("Public Namespace")),

@@ -4,6 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::{self, Array};
+#[doc(hidden)]
+pub use crate::compat::wire::subscribers;
 
 /// Returns the first part of the datagram that tells a subscriber about a changed service. `list` is the [list of
 /// instances](super::list) as JSON. Only the number of the datagram and a closing brace are missing.
@@ -48,12 +50,7 @@ pub struct Subscriber {
 }
 
 /// Returns one page of the subscribers in a namespace as JSON (`spec/service-api.md` 2.7). `count` is the number of
-/// subscribers on all pages.
-pub fn subscribers(namespace: &str, page: &[Subscriber], count: usize) -> Vec<u8> {
-    subscribers_without(&[], namespace, page, count, false)
-}
-
-/// Like [`subscribers`], and names the members whose subscribers are unknown, if there are any. Nacos 2 also
+/// subscribers on all pages. The page names the members whose subscribers are unknown, if there are any. Nacos 2 also
 /// shows the port and the clusters of a subscriber, of which the clusters are always empty here.
 pub(crate) fn subscribers_without(
     missing_members: &[&str],

@@ -5,22 +5,19 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::json;
+#[doc(hidden)]
+pub use crate::compat::wire::write_target as write;
 use crate::model::address::{canonical, needs_zone, with_port};
 use crate::model::{Metadata, ServiceKey};
 
 /// The label that contains the name of the instance's cluster. Nacos 2 uses the same name.
-const CLUSTER: &str = "__meta_clusterName";
+pub(crate) const CLUSTER: &str = "__meta_clusterName";
 
 /// One instance, from which Prometheus should read metrics.
 #[derive(Serialize)]
 struct Target<'a> {
     targets: [String; 1],
     labels: BTreeMap<String, &'a str>,
-}
-
-/// Appends the JSON object of an instance to `out`. Its metadata become labels.
-pub fn write(cluster: &str, ip: &str, port: i32, metadata: Option<&Metadata>, out: &mut Vec<u8>) {
-    write_labelled(&[(CLUSTER, cluster)], (ip, port), metadata, out);
 }
 
 /// Like [`write()`], with further labels that name the service. Metadata can't replace these labels.
@@ -39,7 +36,13 @@ pub(crate) fn write_of(
     write_labelled(&names, address, metadata, out);
 }
 
-fn write_labelled(names: &[(&str, &str)], (ip, port): (&str, i32), metadata: Option<&Metadata>, out: &mut Vec<u8>) {
+/// Appends the JSON object of an instance to `out`. `names` and its metadata become labels.
+pub(crate) fn write_labelled(
+    names: &[(&str, &str)],
+    (ip, port): (&str, i32),
+    metadata: Option<&Metadata>,
+    out: &mut Vec<u8>,
+) {
     let pairs = metadata.into_iter().flat_map(Metadata::iter).filter(|(key, _)| !key.is_empty());
     let labels = pairs.chain(names.iter().copied()).map(|(key, value)| (label(key), value)).collect();
     let address = if needs_zone(ip) { with_port(ip, port) } else { with_port(&canonical(ip), port) };

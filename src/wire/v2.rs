@@ -11,6 +11,8 @@ use super::instance::Host;
 use super::json::{self, Array};
 use super::metadata::MetadataJson;
 use super::selector::NewerSelectorJson;
+#[doc(hidden)]
+pub use crate::compat::wire::service;
 use crate::model::{ClusterSettings, DEFAULT_BEAT_INTERVAL_MS, Metadata, ServiceKey, ServiceSettings};
 
 /// The API that an answer is for. Both have the same content, but some fields have other names.
@@ -107,17 +109,6 @@ pub fn instance(host: &Host<'_>, service: &str) -> Vec<u8> {
         instance_id: &host.id(service),
         metadata: MetadataJson(host.instance.metadata.as_ref().unwrap_or(&no_metadata)),
     })
-}
-
-/// Returns the settings of a service. `clusters` are pairs of a cluster's name and its settings. In Nacos, a service
-/// has either ephemeral or persistent instances, and `ephemeral` says which.
-pub fn service<'a>(
-    key: &ServiceKey,
-    settings: &ServiceSettings,
-    ephemeral: bool,
-    clusters: impl IntoIterator<Item = (&'a str, &'a ClusterSettings), IntoIter: Clone>,
-) -> Vec<u8> {
-    json::to_vec(&ServiceJson::new(Api::V2, key, settings, ephemeral, clusters))
 }
 
 /// A service with its settings and its clusters.

@@ -294,15 +294,8 @@ impl Keeper {
         Ok(Some((Pending { connection, service, number }, queued)))
     }
 
-    /// Records the outcome of a registration. Returns the command that removes the replaced instances which are still
-    /// there. A member first asks its peers about them, as for a [deregistration](Self::deregister).
-    pub fn settle(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Option<Command> {
-        let replaced = self.settle_replaced(pending, has_succeeded, now_ms);
-        self.removal(replaced)
-    }
-
-    /// Like [`settle`](Self::settle), but returns the replaced instances that no connection of this node holds.
-    pub(super) fn settle_replaced(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Vec<InstanceKey> {
+    /// Records the outcome of a registration. Returns the replaced instances that no connection of this node holds.
+    pub(crate) fn settle_replaced(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Vec<InstanceKey> {
         let Pending { connection, ref service, number } = *pending;
         let ticket = (connection, service.clone(), number);
         if !has_succeeded {

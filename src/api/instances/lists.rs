@@ -10,6 +10,8 @@ use bytes::Bytes;
 use super::meant::{Choice, Place, Search, key_at, listed, meant};
 use crate::api::misses::Asker;
 use crate::api::{Admitted, App};
+#[doc(hidden)]
+pub use crate::compat::api::service_info;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::push;
@@ -100,22 +102,12 @@ pub(crate) fn dated_list(
     }
 }
 
-/// Returns the instances of a service in the form of Nacos 2.x or 3.x. `clusters` are the names of the wanted clusters,
-/// separated by commas, or empty for all clusters. A service that doesn't exist has no instances.
-pub fn service_info(app: &App, service: &ServiceKey, form: ListForm, healthy_only: bool, clusters: &str) -> Bytes {
-    let key = list_key(app, form, healthy_only, clusters);
-    match app.registry.find_service(service) {
-        Some(service) => push::list::list(&service, &key, || now_ms(app)),
-        None => unknown_service_info(&service.name, &key, now_ms(app)),
-    }
-}
-
-fn list_key<'a>(app: &App, form: ListForm, healthy_only: bool, clusters: &'a str) -> ListKey<'a> {
+pub(crate) fn list_key<'a>(app: &App, form: ListForm, healthy_only: bool, clusters: &'a str) -> ListKey<'a> {
     let cache_ms = u64::try_from(app.switches().default_push_cache_millis).unwrap_or_default();
     ListKey { form, healthy_only, cache_ms, clusters }
 }
 
 /// Returns the time for a list that is built now, in Unix milliseconds.
-fn now_ms(app: &App) -> u64 {
+pub(crate) fn now_ms(app: &App) -> u64 {
     push::list::now_ms(&app.registry, &app.commit)
 }

@@ -82,12 +82,6 @@ impl Reply {
         Self::new(StatusCode::NOT_FOUND, Some(FORWARDED), "config data not exist\n").never_stored()
     }
 
-    /// Refuses to store a configuration, with a status after which clients don't repeat the request.
-    #[doc(hidden)]
-    pub fn no_config_service() -> Self {
-        Self::caused(StatusCode::NOT_IMPLEMENTED, "this server is a service registry, it stores no configuration")
-    }
-
     /// A file that a browser saves under `name`.
     pub(crate) fn archive(name: &str, bytes: Vec<u8>) -> Self {
         let mut reply = Self::octets(bytes).never_stored();

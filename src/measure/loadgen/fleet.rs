@@ -196,20 +196,15 @@ impl Fleet {
         request
     }
 
-    /// Returns the type and the content of a gRPC request, as the Java client 2.5 sends it. The parameters are those of
-    /// [`Fleet::write_request`]. Instead of heartbeats, clients send requests that only test the connection.
-    pub fn grpc_request(&self, kind: RequestKind, number: u32) -> (&'static str, Value) {
-        let (name, json) = self.grpc_text(kind, number);
-        (name, serde_json::from_str(&json).unwrap_or_default())
-    }
-
     /// Returns a [`grpc_request`](Self::grpc_request) as it is sent.
     pub(crate) fn grpc_payload(&self, kind: RequestKind, number: u32) -> Payload {
         let (name, json) = self.grpc_text(kind, number);
         Payload::new(name, json.into_bytes())
     }
 
-    fn grpc_text(&self, kind: RequestKind, number: u32) -> (&'static str, String) {
+    /// Returns the type and the content of a gRPC request, as the Java client 2.5 sends it. The parameters are those of
+    /// [`Fleet::write_request`]. Instead of heartbeats, clients send requests that only test the connection.
+    pub(crate) fn grpc_text(&self, kind: RequestKind, number: u32) -> (&'static str, String) {
         /// All instances have these fields.
         const FIELDS: &str = concat!(
             r#""weight":1.0,"healthy":true,"enabled":true,"ephemeral":true,"clusterName":"DEFAULT","metadata":{},"#,

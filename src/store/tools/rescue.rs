@@ -169,7 +169,7 @@ fn write_raft_log(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
     DataDir::at(to).create().map_err(io::Error::other)?;
     copy_log(job, &DataDir::at(from), &DataDir::at(to), &to.join(CURRENT))?;
     let mut raft_log = RaftLog::open(to, Durability::Synced, 0).map_err(io::Error::other)?;
-    raft_log.rewrite().map_err(io::Error::other)?;
+    raft_log.try_rewrite().map_err(io::Error::other)?;
     if *raft_log.content() == content { Ok(()) } else { Err(io::Error::other("the copy of the Raft log differs")) }
 }
 

@@ -49,9 +49,4 @@ impl Server {
     pub(super) fn name(&self) -> &str {
         self.host.rsplit_once(':').map_or(&self.host, |(name, _)| name)
     }
-
-    /// Returns the URL of the server, such as `http://127.0.0.1:8848/nacos`.
-    pub fn url(&self) -> String {
-        format!("http://{}{}", self.host, self.context)
-    }
 }

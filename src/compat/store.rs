@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use super::raft_log::{RaftLog, RaftLogUpdate};
-use super::{Store, StoreError};
 use crate::error::Result;
 use crate::model::Row;
+use crate::store::datadir::layout::SNAPSHOT;
+use crate::store::raft_log::{RaftLog, RaftLogUpdate, Snapshot};
+use crate::store::{Store, StoreError};
 
 impl Store {
     /// Makes the store accept writes after a start or a failure. `rows` are all rows of the node. Returns where damaged
@@ -39,5 +40,17 @@ impl RaftLog {
     /// Copies the content to a new file, and removes the older files.
     pub fn rewrite(&mut self) -> Result<(), String> {
         self.try_rewrite().map_err(|error| error.to_string())
+    }
+
+    /// Removes the snapshot durably. After an error the snapshot may or may not exist.
+    pub fn remove_snapshot(&mut self) -> Result<(), String> {
+        self.snapshots().remove().map_err(|error| format!("{SNAPSHOT} can't be removed: {error}"))
+    }
+
+    /// Reads the whole snapshot. A damaged snapshot counts as missing, which is logged as an error.
+    pub fn snapshot(&self) -> Result<Option<Snapshot>, String> {
+        let unreadable = |error: std::io::Error| format!("{SNAPSHOT} can't be read: {error}");
+        let Some((head, body)) = self.snapshots().open().map_err(unreadable)? else { return Ok(None) };
+        Ok(Some(Snapshot { head, body: body.read(0, usize::MAX).map_err(unreadable)? }))
     }
 }
