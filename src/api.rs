@@ -14,7 +14,7 @@
 //! `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `incidents` and `misses` have the requests about
-//! alarms. `owner` has the use cases of the test that owns a node.
+//! alarms. `kit` has the use cases of the test that owns a node.
 //!
 //! This module imports neither `http` nor `grpc`.
 
@@ -36,11 +36,11 @@ pub(crate) mod incidents;
 #[doc(hidden)]
 pub mod instances;
 pub(crate) mod journal;
+pub(crate) mod kit;
 pub mod live;
 pub(crate) mod members;
 pub(crate) mod misses;
 pub(crate) mod namespaces;
-pub(crate) mod owner;
 pub mod records;
 pub(crate) mod room;
 pub(crate) mod selection;

@@ -25,7 +25,7 @@ pub use updates::Verb;
 
 use super::services::check_format;
 use crate::api::current::{self, Standing};
-use crate::api::owner::recovery;
+use crate::api::kit::recovery;
 use crate::api::{self, Admitted, App};
 use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
@@ -162,7 +162,7 @@ impl Request {
 
 /// Registers an instance that belongs to no connection.
 pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
-    api::owner::check_hold(app)?;
+    api::kit::check_hold(app)?;
     let is_of_connection = request.dialect == Dialect::Connection;
     let quorum = if request.is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;

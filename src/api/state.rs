@@ -14,7 +14,7 @@ use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::fitness::Unfit;
-use super::owner::recovery::Roll;
+use super::kit::recovery::Roll;
 use super::room::{Disks, GivenWay};
 use super::survey::MAX_SURVEYS;
 use super::survey::clients::Connections;

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::admit::{Credentials, Need, would_admit};
-use super::owner::recovery;
+use super::kit::recovery;
 use super::services::check_format;
 use super::{Admitted, App};
 use crate::auth::Area;

@@ -64,7 +64,7 @@ pub struct Client {
     heard_ms: AtomicU64,
     /// Whether the client was asked for a sign of life and has sent nothing since.
     is_asked: AtomicBool,
-    /// Whether the client has sent anything since the last roll call, see `api::owner::recovery`.
+    /// Whether the client has sent anything since the last roll call, see `api::kit::recovery`.
     pub(super) is_heard: AtomicBool,
     /// Passes requests of this node to the stream that sends them. `None` if the client has no open stream.
     requests: Mutex<Option<mpsc::Sender<Payload>>>,

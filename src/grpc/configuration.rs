@@ -14,7 +14,7 @@ use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::configurations::{may, read, variants};
 use crate::api::current::Standing;
-use crate::api::owner::recovery;
+use crate::api::kit::recovery;
 use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::variant::{Reader, TAG_LABEL, name_for_tag};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::Grpc;
 use super::client::Client;
@@ -23,11 +23,6 @@ const TICK: Duration = Duration::from_millis(100);
 const SWEEP_MS: u64 = 1_000;
 /// If such a look is this many ms late, the threads that read the connections have stood still.
 const STALL_MS: u64 = 2_000;
-/// How often this node looks for lists that it has to send to subscribers. Only lists that can't be sent at once have
-/// to wait for this.
-const NOTIFY_TICK: Duration = Duration::from_millis(50);
-/// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
-const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
 
 impl Grpc {
     /// Checks all clients and orphans again and again. This function never returns.
@@ -50,20 +45,6 @@ impl Grpc {
             }
             self.report_hearings(now_ms);
             sleep(TICK).await;
-        }
-    }
-
-    /// Sends new lists to subscribers when they are due. This function never returns.
-    pub async fn notify(self: Arc<Self>) {
-        let streams = self.app.push.streams();
-        loop {
-            // When a service has changed, don't wait for the whole tick, because the first change is sent at once.
-            let pause = if streams.is_idle() { IDLE_NOTIFY_TICK } else { NOTIFY_TICK };
-            let _ = timeout(pause, streams.service_changed()).await;
-            // An operator can switch all notifications off. They come later then.
-            if self.app.switches().push_enabled {
-                streams.tick(self.app.clock.now_ms());
-            }
         }
     }
 

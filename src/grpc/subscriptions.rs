@@ -1,6 +1,9 @@
-//! Answers requests for subscriptions, and builds the lists that subscribers get on their streams.
+//! Answers requests for subscriptions, and pushes lists to the subscribers on their streams.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
 
 use super::Grpc;
 use super::client::Client;
@@ -12,7 +15,27 @@ use crate::api::subscriptions;
 use crate::push::streams::Topic;
 use crate::wire::grpc::{done, notification};
 
+/// How often this node looks for lists that it has to send to subscribers. Only lists that can't be sent at once have
+/// to wait for this.
+const NOTIFY_TICK: Duration = Duration::from_millis(50);
+/// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
+const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
+
 impl Grpc {
+    /// Sends new lists to subscribers when they are due. This function never returns.
+    pub async fn notify(self: Arc<Self>) {
+        let streams = self.app.push.streams();
+        loop {
+            // When a service has changed, don't wait for the whole tick, because the first change is sent at once.
+            let pause = if streams.is_idle() { IDLE_NOTIFY_TICK } else { NOTIFY_TICK };
+            let _ = timeout(pause, streams.service_changed()).await;
+            // An operator can switch all notifications off. They come later then.
+            if self.app.switches().push_enabled {
+                streams.tick(self.app.clock.now_ms());
+            }
+        }
+    }
+
     /// Subscribes a client to a service, or ends its subscription. Both are answered with the instances of the service.
     pub(super) fn subscribe(&self, call: &Call<'_>) -> Result<Message, Refusal> {
         let Call { request, client, .. } = call;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{check_serving, require};
 use crate::api::current::{self, Standing};
-use crate::api::owner::recovery::{self, WaitingPoll};
+use crate::api::kit::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::meant::{Choice, Place, Search, key_at, listed};
 use crate::api::accounts::directory::claim::Pausable;
-use crate::api::owner::recovery;
+use crate::api::kit::recovery;
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::command::Command;

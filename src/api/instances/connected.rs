@@ -22,7 +22,7 @@ use super::keeper::{self, Contacts, Intent, Keeper, Origin, Port, Probe, Task};
 use super::meant::{Choice, Search, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
-use crate::api::{self, Admitted, App, age, owner, unrepeated};
+use crate::api::{self, Admitted, App, age, kit, unrepeated};
 use crate::cluster::{Holders, Inquiry, Quorum};
 use crate::error::{Error, Result};
 use crate::model::address::is_within;
@@ -155,7 +155,7 @@ impl Connected {
         (service, requests): (ServiceKey, impl ExactSizeIterator<Item = Request>),
         memory: Option<Charge>,
     ) -> Result<Done> {
-        if let Err(refusal) = owner::check_hold(&self.app) {
+        if let Err(refusal) = kit::check_hold(&self.app) {
             self.held.lock().insert(link.number);
             return Err(refusal);
         }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::api::owner::delivery;
-use crate::api::owner::recovery::{self, NOTHING_AWAITED, Roll};
-use crate::api::{App, age, owner, settled};
+use crate::api::kit::delivery;
+use crate::api::kit::recovery::{self, NOTHING_AWAITED, Roll};
+use crate::api::{App, age, kit, settled};
 use crate::error::{Error, Result};
 use crate::model::fault::Fault;
 use crate::net::server::Server;
@@ -122,13 +122,13 @@ impl Controls {
                 self.hold(false);
                 self.set(Fault::None).await;
             }
-            Verb::Publish => owner::publish(app, read(argument)?).await?,
-            Verb::Register => owner::register(app, read(argument)?).await?,
-            Verb::Deregister => owner::deregister(app, read(argument)?).await?,
-            Verb::Instances => return Ok(json!({"instances": owner::instances(app, &read(argument)?)?})),
-            Verb::Expect => return Ok(json!({"instances": owner::expect(app, &read(argument)?).await?})),
+            Verb::Publish => kit::publish(app, read(argument)?).await?,
+            Verb::Register => kit::register(app, read(argument)?).await?,
+            Verb::Deregister => kit::deregister(app, read(argument)?).await?,
+            Verb::Instances => return Ok(json!({"instances": kit::instances(app, &read(argument)?)?})),
+            Verb::Expect => return Ok(json!({"instances": kit::expect(app, &read(argument)?).await?})),
             Verb::Settled => settled::unsettled(app).map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))?,
-            Verb::Flush => owner::flush_journal(app).await?,
+            Verb::Flush => kit::flush_journal(app).await?,
             Verb::Ties => return Ok(json!({"ties": recovery::ties(app)})),
             Verb::RollCall => {
                 recovery::call_roll(app);
@@ -142,7 +142,7 @@ impl Controls {
                 }
                 return Ok(json!({"back": back}));
             }
-            Verb::Listeners => owner::expect_listeners(app, &read(argument)?).await?,
+            Verb::Listeners => kit::expect_listeners(app, &read(argument)?).await?,
             Verb::Delivered => return Ok(json!(delivery::check(app, &read(argument)?).await?)),
         }
         Ok(json!({}))
@@ -165,7 +165,7 @@ impl Controls {
 
     fn replace(&self, fault: Fault) {
         if self.app.state().faults.set(fault) != fault {
-            tracing::info!(?fault, "the owner of this node has changed what clients see");
+            tracing::info!(target: "nacre::node::owner", ?fault, "the owner of this node has changed what clients see");
             self.app.registry.note_hang(fault == Fault::Hang);
             self.servers.iter().for_each(Server::note_fault);
         }
