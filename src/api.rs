@@ -14,7 +14,7 @@
 //! `unrepeated` waits for the peers.
 //!
 //! `answered` counts and logs every request after its answer. `incidents` and `misses` have the requests about
-//! alarms. `kit` has the use cases of the test that owns a node.
+//! alarms. `kit` has the use cases of the test that has started a node.
 //!
 //! This module imports neither `http` nor `grpc`.
 
@@ -79,7 +79,7 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command:
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
             let proposal = group.run_by(command, admitted.author(app));
-            let proposal = Box::pin(slow::watched(admitted.arrival(), proposal, || group.holdup()));
+            let proposal = Box::pin(slow::watched(admitted.arrival(), proposal, || group.cause_of_delay()));
             let outcome = age::until_old(app, admitted, proposal).await?;
             if let Some(forwarded) = admitted.forwarded() {
                 forwarded.note_agreement();

@@ -387,7 +387,7 @@ pub(crate) fn start_feeding(
         time: time.clone(),
         requests,
         status: status.clone(),
-        held: None,
+        deferred: None,
         retry: None,
         compaction: None,
     };
@@ -403,9 +403,9 @@ pub(crate) fn start_feeding(
 }
 
 /// Reports a failure when the committer panics, so that the node is no longer ready.
-struct Alarm(Arc<Status>);
+struct PanicGuard(Arc<Status>);
 
-impl Drop for Alarm {
+impl Drop for PanicGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.0.set_failure(Some("the committer thread has panicked; restart the node"));
@@ -425,7 +425,7 @@ struct Committer {
     requests: Receiver<Message>,
     status: Arc<Status>,
     /// A message that has left the queue, but has to wait for the next batch.
-    held: Option<Message>,
+    deferred: Option<Message>,
     /// Time of the next attempt to replace a broken store, and the pause before it. `None` while the store works.
     retry: Option<(Instant, Duration)>,
     /// The rows that a running compaction has yet to copy.
@@ -434,11 +434,11 @@ struct Committer {
 
 impl Committer {
     fn run(mut self) -> Result<()> {
-        let _alarm = Alarm(self.status.clone());
+        let _panic_guard = PanicGuard(self.status.clone());
         let mut looked = Instant::now();
         self.look_after_store(looked);
         loop {
-            let first = match self.held.take() {
+            let first = match self.deferred.take() {
                 Some(message) => Ok(message),
                 None => self.requests.recv_timeout(self.until_upkeep(looked)),
             };
@@ -485,7 +485,7 @@ impl Committer {
         let mut next = Some(first);
         while let Some(request) = next.take() {
             if batch.conflicts_with(&request.command) {
-                self.held = Some(Message::Request(request));
+                self.deferred = Some(Message::Request(request));
                 break;
             }
             let visible = Visible::of(&request, &self.registry, &batch.next_ids);
@@ -496,7 +496,7 @@ impl Committer {
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),
-                    Ok(other) => self.held = Some(other),
+                    Ok(other) => self.deferred = Some(other),
                     Err(_) => {}
                 }
             }

@@ -241,7 +241,7 @@ impl Consensus {
         members: Arc<Members>,
         transport: Arc<dyn Transport>,
     ) -> Result<Option<Self>> {
-        if members.is_alone() && Log::holds_nothing(raft_log.content())? {
+        if members.is_alone() && Log::is_blank(raft_log.content())? {
             return Ok(None);
         }
         let dismissed_by = log::record(raft_log.content(), log::DISMISSED_BY)?;
@@ -425,7 +425,9 @@ impl Consensus {
                 let patience = Duration::from_millis(inner.options.snapshot_timeout_ms);
                 inner.base.raft_log.snapshots().answer(&raft, piece, patience).await
             }
-            request @ Request::Propose(_) => slow::watched(Instant::now(), self.lead(request), || self.holdup()).await,
+            request @ Request::Propose(_) => {
+                slow::watched(Instant::now(), self.lead(request), || self.cause_of_delay()).await
+            }
             request => self.lead(request).await,
         }
     }
@@ -462,7 +464,7 @@ fn open(options: &Options, registry: &Registry) -> Result<RaftLog> {
     let open = || RaftLog::open(&options.dir, options.durability, wall_now_ms());
     let raft_log = open()?;
     let has_rows = !options.rows_may_be_missing && state_machine::has_position(registry);
-    if has_rows || !matches!(raft_log.snapshots().open(), Ok(None)) || Log::holds_nothing(raft_log.content())? {
+    if has_rows || !matches!(raft_log.snapshots().open(), Ok(None)) || Log::is_blank(raft_log.content())? {
         return Ok(raft_log);
     }
     drop(raft_log);

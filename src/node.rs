@@ -172,7 +172,7 @@ async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 
     result.await.unwrap_or_else(|_| Err(Error::Setup("the node has panicked".into())))
 }
 
-/// Logs the first lines of a start: the version, and the settings that are doubtful or have no effect.
+/// Logs the first lines of a start: the version, and the settings that are questionable or have no effect.
 pub(crate) fn introduce(config: &Config) {
     tracing::info!(target: "nacre::node::serve", "this is nacre {}", crate::model::release::description());
     config.warnings.iter().for_each(|text| tracing::warn!(target: "nacre", "{text}"));

@@ -311,7 +311,7 @@ impl Registry {
     /// persistent instances and configurations.
     pub fn agreed_rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
-        for table in Table::holding(RowKind::is_agreed) {
+        for table in Table::with_rows(RowKind::is_agreed) {
             match table {
                 Table::Settings => rows.extend(self.settings.agreed_rows()),
                 Table::Services => rows.extend(self.services().iter().flat_map(|service| service.agreed_rows())),

@@ -141,7 +141,7 @@ pub struct Config {
     pub log: LogSettings,
     /// Every property with its value and the place where it was set.
     pub settings: Vec<Setting>,
-    /// Warnings about settings that are allowed but doubtful. They are logged as soon as logging has started.
+    /// Warnings about settings that are allowed but questionable. They are logged as soon as logging has started.
     pub warnings: Vec<String>,
     /// Names of Nacos and Spring that are set but mean nothing to nacre. They get no warning each, because most files
     /// made for Nacos have many of them.

@@ -294,7 +294,7 @@ impl Store {
     /// copies a few rows at a time, so that other writes don't have to wait long.
     fn rewrite(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<()> {
         if let Some(disk) = &mut self.disk {
-            disk.log.mark_doubtful();
+            disk.log.distrust_older();
         }
         self.try_start_generation(rows).map(drop).map_err(StoreError::into_error)
     }

@@ -68,7 +68,7 @@ pub(crate) fn download(app: &App, admitted: &Admitted) -> Result<Download> {
     let bytes = export.size().map_err(|error| Error::Storage(error.to_string()))?;
     tracing::info!(user = admitted.user().map(|user| &**user), bytes, "a backup is being downloaded");
     let chunks = export.into_chunks().inspect(move |_| {
-        let _held = &turn;
+        let _turn = &turn;
     });
     Ok(Download { name: name_of_download(date_ms()), bytes, chunks: Box::new(chunks) })
 }

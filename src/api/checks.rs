@@ -2,6 +2,7 @@
 //!
 //! | check | applies to | why |
 //! |---|---|---|
+//! | kit | a client's registration | A test has asked for its refusal, with the verb `hold`. |
 //! | lifetime | the replacement of a kit's own instance | No client sends beats for it, so it must not begin to expire. |
 //! | names of 1.x | a new service, through the API of Nacos 1.x | That API refuses the *wide* names that Nacos 2.x allows. |
 //! | preloading | a client's agreed change, while a cluster awaits `--preload` | The cluster would count as filled before it is. |
@@ -9,19 +10,25 @@
 //! | disk space | a change that adds to instances or services | The next compaction must still fit. |
 //! | age | all but heartbeats, on a member that was paused | The sender may have gone elsewhere. An old heartbeat undoes nothing. |
 //!
+//! A registration calls [`kit`] before it has a command, because making one already has effects, such as a probe.
 //! A refusal for age comes late on purpose. So a use case that queues its command under a lock calls [`age::check`] before
 //! it takes that lock, and then [`at_once`]. What the node does by itself, such as an expiry, passes no check.
 
 use super::configurations::preload;
 use super::{Admitted, App, age, room};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
 use crate::model::format::WIDE_NAMES;
 use crate::model::lifetime::Lifetime;
 use crate::model::member::Member;
 use crate::registry::{check_service_name, is_service_name, is_storable_name};
 
-/// Runs all checks.
+/// Fails while a kit has the node refuse registrations.
+pub(super) fn kit(app: &App) -> Result<()> {
+    if app.state().faults.refuses_registrations() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
+}
+
+/// Runs all checks of a command.
 pub(super) async fn all(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
     at_once(app, admitted, command)?;
     if command.is_observed() { Ok(()) } else { age::check(app, admitted).await }
@@ -37,7 +44,7 @@ pub(super) fn at_once(app: &App, admitted: &Admitted, command: &mut Command) -> 
     room::check_growth(app, command)
 }
 
-/// Only a node that a kit owns has a roll.
+/// Only the node of a kit has a roll.
 fn keep_lifetime(app: &App, command: &mut Command) {
     if app.state().roll.get().is_some()
         && let Command::Register(key, instance) | Command::Replace(key, instance, _) = command

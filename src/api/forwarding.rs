@@ -259,8 +259,8 @@ pub(crate) async fn forward<T>(
 /// lost may have known the instance, so a refusal would wrongly say that nothing has changed.
 pub(crate) fn qualify(admitted: Option<&Admitted>, error: Error) -> Error {
     if admitted.is_some_and(Admitted::has_lost_answer) && error.is_refusal() {
-        let doubt = "the owner of the service hasn't answered, so the change may have taken effect";
-        return Error::Unavailable(format!("{doubt}; this member says: {}", error.message()));
+        let warning = "the owner of the service hasn't answered, so the change may have taken effect";
+        return Error::Unavailable(format!("{warning}; this member says: {}", error.message()));
     }
     error
 }

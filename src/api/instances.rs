@@ -162,7 +162,7 @@ impl Request {
 
 /// Registers an instance that belongs to no connection.
 pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
-    api::kit::check_hold(app)?;
+    api::checks::kit(app)?;
     let is_of_connection = request.dialect == Dialect::Connection;
     let quorum = if request.is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;

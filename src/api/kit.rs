@@ -1,6 +1,6 @@
-//! The use cases of the *owner*: the program, usually a test, that has started a node with `--owned`.
+//! The use cases of a *kit*: the program, usually a test, that has started a node with `--owned`.
 //!
-//! The owner has the node's folder, so it needs no login. Its calls come through a pipe and not through a port, which
+//! The kit has the node's folder, so it needs no login. Its calls come through a pipe and not through a port, which
 //! lets them work during every [fault](crate::model::fault).
 
 pub(crate) mod delivery;
@@ -15,7 +15,7 @@ use super::configurations::publish::{self, Publication, Publisher};
 use super::instances::{self, Dialect, Request, lists};
 use super::survey::{self, Question};
 use super::{Admitted, App};
-use crate::error::{Error, Refusal, Result};
+use crate::error::{Error, Result};
 use crate::model::command::{Command, Patch};
 use crate::model::configuration::{Condition, Key, Kind};
 use crate::model::lifetime::Lifetime;
@@ -25,13 +25,13 @@ use crate::model::{
     DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, InstanceKey, Metadata, ServiceKey,
 };
 
-/// The journal and the history show this user for the owner's changes.
+/// The journal and the history show this user for the kit's changes.
 const AUTHOR: &str = "nacre --owned";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// An error names at most this many instances or services.
 const MAX_NAMED: usize = 10;
 
-/// A configuration that the owner publishes.
+/// A configuration that the kit publishes.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Text {
@@ -43,7 +43,7 @@ pub(crate) struct Text {
     r#type: Option<Kind>,
 }
 
-/// An instance that the owner registers or removes.
+/// An instance that the kit registers or removes.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Given {
@@ -57,7 +57,7 @@ pub(crate) struct Given {
     metadata: Option<BTreeMap<String, String>>,
 }
 
-/// A service that the owner asks about, and what it expects of that.
+/// A service that the kit asks about, and what it expects of that.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Asked {
@@ -70,7 +70,7 @@ pub(crate) struct Asked {
     subscribers: Option<usize>,
 }
 
-/// A configuration whose listeners the owner expects.
+/// A configuration whose listeners the kit expects.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Listened {
@@ -81,7 +81,7 @@ pub(crate) struct Listened {
     count: Option<usize>,
 }
 
-/// An instance as the owner sees it.
+/// An instance as the kit sees it.
 #[derive(Serialize)]
 pub(crate) struct Found {
     ip: String,
@@ -92,11 +92,6 @@ pub(crate) struct Found {
     enabled: bool,
     ephemeral: bool,
     metadata: BTreeMap<String, String>,
-}
-
-/// Fails while the owner has registrations refused.
-pub(super) fn check_hold(app: &App) -> Result<()> {
-    if app.state().faults.holds() { Err(Refusal::Held.about("")) } else { Ok(()) }
 }
 
 fn admitted() -> Admitted {

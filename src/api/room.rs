@@ -70,7 +70,7 @@ impl Quota {
         };
         let left = |limit: u64| usize::try_from(limit.saturating_sub(others)).unwrap_or(usize::MAX);
         let bytes = setting.min(left(disk.limits.planned));
-        Self { bytes, peak_bytes: left(disk.limits.most), limited_by: (bytes < setting).then(|| disk.owner().into()) }
+        Self { bytes, peak_bytes: left(disk.limits.most), limited_by: (bytes < setting).then(|| disk.whose().into()) }
     }
 }
 
@@ -175,7 +175,7 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
         (_, None) => format!("the store takes no new instances or services: {}", with_advice(NO_COMPACTION)),
         (bytes, Some(disk)) if is_over(&disk, bytes) => format!(
             "the disk of {} has no space for more than {} bytes of data; remove some, or make the disk larger",
-            disk.owner(),
+            disk.whose(),
             disk.limits.most
         ),
         _ => return Ok(()),
@@ -200,7 +200,7 @@ pub(super) async fn yield_to_stragglers(app: &App) {
 fn check_publication(app: &App, grows: bool) -> Result<()> {
     let Some(disk) = disks(app.state(), app.commit.budget()).tight else { return Ok(()) };
     if refuses(app) && app.commit.status().failure().is_none() && (grows || disk.limits.fullness == Fullness::Full) {
-        return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.owner()))));
+        return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.whose()))));
     }
     Ok(())
 }

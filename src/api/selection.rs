@@ -61,12 +61,12 @@ mod tests {
         let registry = Registry::default();
         let key = |number| ServiceKey::new("public", &format!("G@@{number:04}"));
         let services: Vec<_> = (0..5_000).map(|number| registry.ensure_service(&key(number))).collect();
-        let holders = || services.iter().map(Arc::strong_count).sum::<usize>();
-        let before = holders();
+        let references = || services.iter().map(Arc::strong_count).sum::<usize>();
+        let before = references();
         let selection = Selection::new(&registry, "public", "G@@".into());
         assert_eq!(selection.len(), 5_000);
         let page = selection.page(20..30);
-        assert_eq!(holders(), before + 10);
+        assert_eq!(references(), before + 10);
         assert!(Arc::ptr_eq(&page[0], &services[20]) && Arc::ptr_eq(&page[9], &services[29]));
         let filtered = selection.filter(|service| service.key().name.ends_with('7'));
         assert_eq!((filtered.len(), &*filtered.page(1..2)[0].key().name), (500, "G@@0017"));

@@ -61,7 +61,7 @@ pub(crate) struct NodeState {
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
-    /// This stays empty on a node without an owner.
+    /// This stays empty on a node without a kit.
     pub(crate) roll: OnceLock<Roll>,
 }
 

@@ -86,12 +86,12 @@ pub fn run(
     let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
     let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
     if !flags.dry_run {
-        let owner = Owner::of(&job.dir);
+        let file_owner = Owner::of(&job.dir);
         tools::fill(&job, rows)?;
         if let Err(error) = fingerprints.write(&job.dir) {
             report.remark(NO_FINGERPRINTS, &error);
         }
-        owner.map_or(Ok(()), |owner| owner.take_files())?;
+        file_owner.map_or(Ok(()), |file_owner| file_owner.take_files())?;
     }
     Ok(report)
 }

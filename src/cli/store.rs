@@ -197,13 +197,13 @@ pub(super) fn command(command: &StoreCommand, data_dir: Option<PathBuf>, scratch
     }
     let bar = Bar::on_terminal();
     let job = Job { dir, progress: &|what, done, of| bar.show(what, done, of) };
-    let owner = Owner::of(&job.dir);
+    let file_owner = Owner::of(&job.dir);
     let done = run(command, &job, file.as_deref(), scratch);
     // These commands create files, also when they fail. If root has run them, the node could not read the files.
     let writes =
         matches!(command, StoreCommand::Import { .. } | StoreCommand::Compact { .. } | StoreCommand::GoOnAlone { .. });
     let has_written = writes && !matches!(done, Err(Error::Setup(_)));
-    let taken = owner.filter(|_| has_written).map_or(Ok(()), |owner| owner.take_files());
+    let taken = file_owner.filter(|_| has_written).map_or(Ok(()), |file_owner| file_owner.take_files());
     let done = done.and_then(|done| taken.map(|()| done));
     bar.clear();
     match done {

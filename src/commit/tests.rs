@@ -450,13 +450,13 @@ fn the_committer_shows_progress_until_it_hangs() {
         })
     };
     assert!(moves_within(10_000), "also when nothing is written");
-    let held = stuck.lock();
+    let guard = stuck.lock();
     world.commit.post(register(key_at("10.0.0.1"))).unwrap();
     while free.load(Ordering::SeqCst) == 0 {
         std::thread::sleep(Duration::from_millis(1));
     }
     assert!(!moves_within(500));
-    drop(held);
+    drop(guard);
     assert!(moves_within(10_000));
 }
 
@@ -483,7 +483,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
         time: Arc::new(ClusterTime::new(0, 0, 0)),
         requests: sync_channel(1).1,
         status: Arc::default(),
-        held: None,
+        deferred: None,
         retry: None,
         compaction: None,
     };

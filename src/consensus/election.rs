@@ -183,8 +183,8 @@ impl Inner {
             return true;
         }
         // A node that can't lead lets the others go first. It may still be the only one with the latest entries.
-        let holds_back = !self.can_lead() && !self.has_no_leader_for_long();
-        if holds_back || self.is_led(metrics).await {
+        let stands_back = !self.can_lead() && !self.has_no_leader_for_long();
+        if stands_back || self.is_led(metrics).await {
             return false;
         }
         let last = self.running.read().await.log.last();

@@ -79,9 +79,9 @@ fn random() -> Result<u64> {
 /// group if an operator has replaced its own group with a new one. A node without any log entries joins the group of
 /// the other members.
 pub(super) fn successor(own: &GroupStatus, others: &BTreeMap<String, GroupStatus>) -> Option<Lineage> {
-    let held = if own.last.is_some() { own.lineage.clone() } else { Lineage::default() };
+    let own_lineage = if own.last.is_some() { own.lineage.clone() } else { Lineage::default() };
     let groups = others.values().filter(|other| other.last.is_some()).map(|other| &other.lineage);
-    let latest = groups.filter(|group| group.succeeds(&held)).max()?;
+    let latest = groups.filter(|group| group.succeeds(&own_lineage)).max()?;
     (*latest != own.lineage).then(|| latest.clone())
 }
 

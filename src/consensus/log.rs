@@ -53,14 +53,14 @@ struct Writes {
 
 /// An entry of the log. It shares its bytes with the stored log and is decoded when it is read, so it takes memory once.
 #[derive(Debug)]
-struct Held {
+struct CachedEntry {
     position: Position,
     /// The size of its commands.
     bytes: usize,
     json: Shared,
 }
 
-impl Held {
+impl CachedEntry {
     fn new(entry: &Entry, json: Shared) -> Self {
         Self { position: entry.log_id, bytes: bytes(entry), json }
     }
@@ -71,19 +71,19 @@ impl Held {
 }
 
 /// Encodes entries, and returns them by index.
-fn hold(entries: &[Entry]) -> Result<BTreeMap<u64, Held>, Fault> {
-    entries.iter().map(|entry| Ok((entry.log_id.index, Held::new(entry, json(entry)?)))).collect()
+fn to_cached(entries: &[Entry]) -> Result<BTreeMap<u64, CachedEntry>, Fault> {
+    entries.iter().map(|entry| Ok((entry.log_id.index, CachedEntry::new(entry, json(entry)?)))).collect()
 }
 
-fn for_raft_log(entries: &BTreeMap<u64, Held>) -> Vec<(u64, Shared)> {
-    entries.iter().map(|(index, held)| (*index, held.json.clone())).collect()
+fn for_raft_log(entries: &BTreeMap<u64, CachedEntry>) -> Vec<(u64, Shared)> {
+    entries.iter().map(|(index, cached)| (*index, cached.json.clone())).collect()
 }
 
 /// The content of the Raft log.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) lineage: Lineage,
-    entries: BTreeMap<u64, Held>,
+    entries: BTreeMap<u64, CachedEntry>,
     pub(super) vote: Option<Vote<Id>>,
     purged: Option<Position>,
 }
@@ -126,7 +126,7 @@ pub fn check_format(data: &Path) -> Result<()> {
     let dir = data.join(super::FOLDER);
     let state = State::read(&raft_log::peek(&dir)?)?;
     let is_readable = |entry: Entry| commands_in([&entry]).all(|command| command.command().is_ok());
-    if !state.entries.values().all(|held| held.decode().is_ok_and(is_readable)) {
+    if !state.entries.values().all(|cached| cached.decode().is_ok_and(is_readable)) {
         return Err(of_later_level(&dir, "it has a command of an unknown kind"));
     }
     Ok(())
@@ -140,7 +140,7 @@ impl State {
     pub(super) fn read(content: &Content) -> Result<Self> {
         let parse = |(index, bytes): (&u64, &Shared)| {
             let entry = serde_json::from_slice(bytes).map_err(|fault| unreadable("an entry", &fault))?;
-            Ok((*index, Held::new(&entry, bytes.clone())))
+            Ok((*index, CachedEntry::new(&entry, bytes.clone())))
         };
         Ok(Self {
             lineage: record(content, LINEAGE)?.unwrap_or_default(),
@@ -151,7 +151,7 @@ impl State {
     }
 
     pub(super) fn last(&self) -> Option<Position> {
-        self.entries.last_key_value().map(|(_, held)| held.position).or(self.purged)
+        self.entries.last_key_value().map(|(_, cached)| cached.position).or(self.purged)
     }
 }
 
@@ -194,16 +194,16 @@ impl Log {
     /// Returns the position of the first entry after `after` that consists of `commands`.
     pub(super) fn find(&self, commands: &CommandList, after: Option<Position>) -> Option<Position> {
         let state = self.state.read();
-        let later = state.entries.range(after.map_or(0, |at| at.index + 1)..).map(|(_, held)| held);
+        let later = state.entries.range(after.map_or(0, |at| at.index + 1)..).map(|(_, cached)| cached);
         later
-            .filter(|held| held.bytes == commands.bytes())
-            .filter_map(|held| held.decode().ok())
-            .find(|entry| matches!(&entry.payload, EntryPayload::Normal(held) if held == commands))
+            .filter(|cached| cached.bytes == commands.bytes())
+            .filter_map(|cached| cached.decode().ok())
+            .find(|entry| matches!(&entry.payload, EntryPayload::Normal(cached) if cached == commands))
             .map(|entry| entry.log_id)
     }
 
     /// Returns whether a log with this content has never contained any entry.
-    pub(super) fn holds_nothing(content: &Content) -> Result<bool> {
+    pub(super) fn is_blank(content: &Content) -> Result<bool> {
         Ok(content.entries.is_empty() && record::<Position>(content, PURGED)?.is_none())
     }
 
@@ -220,7 +220,7 @@ impl Log {
     pub(super) async fn begin(&self, Beginning { lineage, first }: Beginning) -> Result<(), Fault> {
         let (purged, entry) = first.unzip();
         let records = vec![(LINEAGE, json(&lineage)?), (PURGED, json(&purged)?), (VOTE, json(&None::<Vote<Id>>)?)];
-        let entries = hold(entry.as_slice())?;
+        let entries = to_cached(entry.as_slice())?;
         let put = for_raft_log(&entries);
         self.write(format::BASE, RaftLogUpdate { remove: Some((0, u64::MAX)), put, records }).await?;
         *self.state.write() = State { lineage, entries, vote: None, purged };
@@ -234,7 +234,7 @@ impl Log {
 
     /// Returns the index of each entry, and the size of its commands in bytes.
     pub(super) fn sizes(&self) -> Vec<(u64, usize)> {
-        self.state.read().entries.iter().map(|(index, held)| (*index, held.bytes)).collect()
+        self.state.read().entries.iter().map(|(index, cached)| (*index, cached.bytes)).collect()
     }
 
     async fn remove(&self, from: u64, to: u64, purged: Option<Position>) -> Result<(), Fault> {
@@ -267,18 +267,18 @@ impl RaftLogReader<Config> for Log {
         &mut self,
         range: R,
     ) -> Result<Vec<Entry>, Fault> {
-        self.state.read().entries.range(range).map(|(_, held)| held.decode()).collect()
+        self.state.read().entries.range(range).map(|(_, cached)| cached.decode()).collect()
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, Fault> {
         let state = self.state.read();
         let mut left = READ_BYTES;
-        let fits = |(_, held): &(&u64, &Held)| {
+        let fits = |(_, cached): &(&u64, &CachedEntry)| {
             let is_first = left == READ_BYTES;
-            left = left.saturating_sub(held.bytes + 1);
+            left = left.saturating_sub(cached.bytes + 1);
             is_first || left > 0
         };
-        state.entries.range(start..end.max(start)).take_while(fits).map(|(_, held)| held.decode()).collect()
+        state.entries.range(start..end.max(start)).take_while(fits).map(|(_, cached)| cached.decode()).collect()
     }
 }
 
@@ -311,11 +311,11 @@ impl RaftLogStorage<Config> for Log {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
-        let held = hold(&entries)?;
-        let put = for_raft_log(&held);
+        let cached = to_cached(&entries)?;
+        let put = for_raft_log(&cached);
         let level = commands_in(&entries).map(EncodedCommand::level).max().unwrap_or_default();
         self.write(level, RaftLogUpdate { put, ..RaftLogUpdate::default() }).await?;
-        self.state.write().entries.extend(held);
+        self.state.write().entries.extend(cached);
         callback.log_io_completed(Ok(()));
         Ok(())
     }

@@ -280,9 +280,9 @@ pub(super) struct Writing {
 /// Every log entry costs a sync to disk on all members. So this task collects the commands that arrive during a sync,
 /// and writes them as one entry.
 pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receiver<Writing>) {
-    let mut held = None;
+    let mut deferred = None;
     loop {
-        let first = match held.take() {
+        let first = match deferred.take() {
             Some(writing) => Some(writing),
             None => writings.recv().await,
         };
@@ -297,7 +297,7 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         {
             bytes += next.command.0.len();
             if bytes > MAX_BYTES {
-                held = Some(next);
+                deferred = Some(next);
                 break;
             }
             together.push(next);

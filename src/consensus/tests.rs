@@ -89,10 +89,10 @@ fn register(port: i32) -> Command {
     Command::Register(key(port, false), Instance::default())
 }
 
-/// Waits until `holds` returns true. The test fails if that takes too long.
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+/// Waits until `is_true` returns true. The test fails if that takes too long.
+async fn until(what: &str, mut is_true: impl FnMut() -> bool) {
     let since = Instant::now();
-    while !holds() {
+    while !is_true() {
         assert!(since.elapsed() < PATIENCE, "waited in vain: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

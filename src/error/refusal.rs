@@ -31,7 +31,7 @@ pub(crate) enum Refusal {
     /// The user lacks a right, which the text names.
     MissingRight,
     /// A test has told its `--owned` node to refuse registrations.
-    Held,
+    ByKit,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
@@ -53,7 +53,7 @@ const FORMS: [Form; 16] = [
     (Refusal::UnknownVariant, Error::Input, "the configuration has no variant ", ""),
     (Refusal::Manifest, Error::Input, "the metadata of the archive are invalid: ", ""),
     (Refusal::MissingRight, Error::Denied, "authorization failed! ", " is needed"),
-    (Refusal::Held, Error::Unavailable, "the test that owns this node holds registrations back until `heal`", ""),
+    (Refusal::ByKit, Error::Unavailable, "the test that owns this node holds registrations back until `heal`", ""),
 ];
 
 impl Refusal {

@@ -177,9 +177,9 @@ mod tests {
     async fn the_end_of_a_connection_drops_all_its_calls() {
         let (calls, counted) = (Calls::default(), Arc::new(()));
         let start = || {
-            let held = (Arc::clone(&counted), calls.clone());
+            let kept = (Arc::clone(&counted), calls.clone());
             calls.execute(async move {
-                let _held = held;
+                let _kept = kept;
                 pending::<()>().await;
             });
         };

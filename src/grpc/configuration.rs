@@ -9,7 +9,7 @@ use super::frames::Message;
 use super::payload::Payload;
 use super::requests::Refusal;
 use crate::api::Admitted;
-use crate::api::configurations::listen::{self, Held};
+use crate::api::configurations::listen::{self, Cached};
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::configurations::{may, read, variants};
@@ -121,13 +121,13 @@ impl Grpc {
     fn listen(&self, mut call: Call<'_>) -> Result<Message> {
         let listened = call.request.config_listen_contexts.take().unwrap_or_default();
         listen::check_count(listened.len())?;
-        let held = |Listened { tenant, group, data_id, md5 }| Some((listen::watch(&tenant, &group, &data_id)?, md5));
-        let held: Vec<Held> = listened.into_iter().filter_map(held).collect();
+        let cached = |Listened { tenant, group, data_id, md5 }| Some((listen::watch(&tenant, &group, &data_id)?, md5));
+        let cached: Vec<Cached> = listened.into_iter().filter_map(cached).collect();
         let mut changed = Vec::new();
         if call.request.listens() {
-            changed = listen::listen(&self.app, &call.admitted, &self.listener_of(&call), &held)?;
+            changed = listen::listen(&self.app, &call.admitted, &self.listener_of(&call), &cached)?;
         } else if let Some(listener) = call.client.listener() {
-            listener.remove(held.iter().map(|(watch, _)| watch));
+            listener.remove(cached.iter().map(|(watch, _)| watch));
         }
         Ok(call.answer(configuration::changed(call.id, changed.iter().map(|watch| (watch.tenant(), &watch.key)))))
     }

@@ -1,4 +1,4 @@
-//! Lets operators and the owner of a node see the connected clients, and move them.
+//! Lets operators and kits see the connected clients, and move them.
 
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
@@ -65,7 +65,7 @@ impl Connections for Grpc {
             }
             ties.extend(client.outbox.services().iter().map(Subject::subscriber).map(tie));
             if let Some(listener) = client.listener() {
-                for (key, md5) in listener.held() {
+                for (key, md5) in listener.cached() {
                     let is_outdated = !listen::is_current(&self.app, listener.identity(), &key, &md5);
                     ties.push(Tie { is_outdated, ..tie(Subject::listener(&key)) });
                 }

@@ -39,7 +39,7 @@ impl Grpc {
                 sweep_ms = now_ms + SWEEP_MS;
                 self.close_silent_connections(now_ms, reading_since_ms);
                 self.close_anonymous_subscribers();
-                self.close_held_clients();
+                self.close_refused_clients();
                 self.repeat_changes(now_ms);
                 referral = self.refer_clients(referral, now_ms);
             }
@@ -83,12 +83,12 @@ impl Grpc {
         self.instances.note_overdue(&overdue, reading_since_ms);
     }
 
-    /// Some libraries only repeat a refused registration on a new connection, so this closes theirs after a hold.
-    fn close_held_clients(&self) {
-        if self.app.state().faults.holds() {
+    /// Some libraries only repeat a refused registration on a new connection, so this closes theirs when a kit has ended the refusals.
+    fn close_refused_clients(&self) {
+        if self.app.state().faults.refuses_registrations() {
             return;
         }
-        for connection in self.instances.take_held() {
+        for connection in self.instances.take_refused() {
             let Some(client) = self.clients.lock().get(&connection).cloned() else { continue };
             if !client.outbox.client().is_some_and(|info| return_time::retries(&info.agent)) {
                 client.conn.close();

@@ -113,9 +113,9 @@ impl Refusal {
             PUBLISH | REMOVE => matches!(self.code, 400 | DENIED | FAILED | 503),
             // After the general type, a Java client would give up its connection with everything else that it carries.
             WATCH_SERVICES | WATCH_CONFIGURATIONS => self.code != 301,
-            // A hold must let subscribers in. After an `ErrorResponse`, the Python client takes its connection for
+            // Such a refusal must let subscribers in. After an `ErrorResponse`, the Python client takes its connection for
             // broken, and doesn't repeat its subscriptions.
-            _ if self.cause == Some(error::Refusal::Held) => true,
+            _ if self.cause == Some(error::Refusal::ByKit) => true,
             // A Java client logs in again after a denial, but only if the answer has the type that it expects.
             _ => self.code == DENIED,
         };

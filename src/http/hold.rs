@@ -81,12 +81,12 @@ impl Holds {
 
     /// Delays the answer to a long poll: returns `reply` after the time `wait`, or at once when the server stops. If
     /// too many long polls are waiting already, returns an error with status 503 without waiting.
-    pub(super) async fn hold(&self, wait: Duration, conn: &Conn, reply: Reply) -> Reply {
-        self.hold_until(wait, conn, std::future::pending(), reply).await.unwrap_or_else(|error| Reply::error(&error))
+    pub(super) async fn delay(&self, wait: Duration, conn: &Conn, reply: Reply) -> Reply {
+        self.delay_until(wait, conn, std::future::pending(), reply).await.unwrap_or_else(|error| Reply::error(&error))
     }
 
-    /// Works like [`hold`](Self::hold), but returns the result of `earlier` if that comes first.
-    pub(super) async fn hold_until(
+    /// Works like [`delay`](Self::delay), but returns the result of `earlier` if that comes first.
+    pub(super) async fn delay_until(
         &self,
         wait: Duration,
         conn: &Conn,
@@ -138,15 +138,15 @@ mod tests {
     #[test]
     fn places_are_a_share_of_the_connections() {
         for (connections, places, of_address) in [(8192, 4096, 2048), (1000, 500, 250), (1, 1, 1), (0, 1, 1)] {
-            let holds = Holds::of(connections);
-            assert_eq!((holds.places.available_permits(), holds.of_address), (places, of_address), "{connections}");
+            let polls = Holds::of(connections);
+            assert_eq!((polls.places.available_permits(), polls.of_address), (places, of_address), "{connections}");
         }
     }
 
     #[tokio::test]
     async fn an_answer_comes_when_its_time_is_over() {
         let started = Instant::now();
-        let reply = Holds::of(8192).hold(Duration::from_millis(50), &conn(), Reply::text("")).await;
+        let reply = Holds::of(8192).delay(Duration::from_millis(50), &conn(), Reply::text("")).await;
         assert_eq!(status(reply), 200);
         assert!(started.elapsed() >= Duration::from_millis(50));
     }
@@ -154,43 +154,43 @@ mod tests {
     #[tokio::test]
     async fn an_ending_connection_is_answered_at_once() {
         for order in [Order::Drain, Order::Cut] {
-            let (holds, conn) = (Holds::of(8192), conn());
-            let mut held = pin!(holds.hold(LONG, &conn, Reply::text("")));
+            let (polls, conn) = (Holds::of(8192), conn());
+            let mut delayed = pin!(polls.delay(LONG, &conn, Reply::text("")));
             let mut cx = Context::from_waker(Waker::noop());
-            assert!(held.as_mut().poll(&mut cx).is_pending());
+            assert!(delayed.as_mut().poll(&mut cx).is_pending());
             conn.give(order);
-            assert!(held.as_mut().poll(&mut cx).is_ready(), "{order:?}");
+            assert!(delayed.as_mut().poll(&mut cx).is_ready(), "{order:?}");
         }
     }
 
     #[tokio::test]
     async fn more_than_there_are_places_are_refused_and_places_come_back() {
-        let (holds, conn) = (Holds::new(1, 1), conn());
+        let (polls, conn) = (Holds::new(1, 1), conn());
         let mut cx = Context::from_waker(Waker::noop());
         {
-            let mut held = pin!(holds.hold(LONG, &conn, Reply::text("")));
-            assert!(held.as_mut().poll(&mut cx).is_pending());
-            assert_eq!(status(holds.hold(LONG, &conn, Reply::text("")).await), 503);
+            let mut delayed = pin!(polls.delay(LONG, &conn, Reply::text("")));
+            assert!(delayed.as_mut().poll(&mut cx).is_pending());
+            assert_eq!(status(polls.delay(LONG, &conn, Reply::text("")).await), 503);
         }
-        assert_eq!(status(holds.hold(Duration::ZERO, &conn, Reply::text("")).await), 200);
+        assert_eq!(status(polls.delay(Duration::ZERO, &conn, Reply::text("")).await), 200);
     }
 
     #[tokio::test]
     async fn one_address_does_not_take_all_places() {
-        let (holds, one, other) = (Holds::new(4, 2), conn(), conn_from([127, 0, 0, 2]));
+        let (polls, one, other) = (Holds::new(4, 2), conn(), conn_from([127, 0, 0, 2]));
         let mut cx = Context::from_waker(Waker::noop());
-        let mut hold = |conn| {
-            let mut held = Box::pin(holds.hold(LONG, conn, Reply::text("")));
-            assert!(held.as_mut().poll(&mut cx).is_pending());
-            held
+        let mut delay = |conn| {
+            let mut delayed = Box::pin(polls.delay(LONG, conn, Reply::text("")));
+            assert!(delayed.as_mut().poll(&mut cx).is_pending());
+            delayed
         };
-        let held = [hold(&one), hold(&one)];
-        assert_eq!(status(holds.hold(LONG, &one, Reply::text("")).await), 503);
-        let of_other = hold(&other);
-        drop(held);
-        let again = hold(&one);
-        assert_eq!(holds.taken.lock().len(), 2);
+        let delayed = [delay(&one), delay(&one)];
+        assert_eq!(status(polls.delay(LONG, &one, Reply::text("")).await), 503);
+        let of_other = delay(&other);
+        drop(delayed);
+        let again = delay(&one);
+        assert_eq!(polls.taken.lock().len(), 2);
         drop((of_other, again));
-        assert!(holds.taken.lock().is_empty(), "addresses that hold nothing are forgotten");
+        assert!(polls.taken.lock().is_empty(), "addresses without a long poll are forgotten");
     }
 }

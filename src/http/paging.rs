@@ -34,13 +34,13 @@ impl<T> ListPage<T> {
     }
 
     /// Returns a page of a list of `total_count` items. `page_items` are those at the [`indexes`] of the page.
-    pub(super) fn holding(page_items: Vec<T>, total_count: usize, (page_number, page_size): (usize, usize)) -> Self {
+    pub(super) fn of_items(page_items: Vec<T>, total_count: usize, (page_number, page_size): (usize, usize)) -> Self {
         Self { total_count, page_number, pages_available: total_count.div_ceil(page_size), page_items }
     }
 
     pub(super) fn of(list: impl ExactSizeIterator<Item = T>, place: (usize, usize)) -> Self {
         let (total_count, wanted) = (list.len(), indexes(place));
-        Self::holding(list.skip(wanted.start).take(wanted.len()).collect(), total_count, place)
+        Self::of_items(list.skip(wanted.start).take(wanted.len()).collect(), total_count, place)
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = &T> {

@@ -26,7 +26,7 @@ use crate::os::files::{AtOffset, Identity};
 use crate::os::rights::WithMode;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{JOURNAL, JOURNAL_SHM, JOURNAL_WAL};
-pub(super) use transactions::is_held;
+pub(super) use transactions::is_blocked;
 
 /// Opening the file, beginning a transaction and the last attempt to commit wait this long for other programs.
 pub(super) const READER_WAIT: Duration = Duration::from_secs(1);

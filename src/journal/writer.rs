@@ -108,7 +108,7 @@ impl Writer {
         jobs: &Receiver<Job>,
     ) {
         // The journal still writes to the folder after the store has closed.
-        let _held = options.dir.as_deref().map(|dir| DataDir::at(dir).hold());
+        let _fence = options.dir.as_deref().map(|dir| DataDir::at(dir).keep_fence());
         let (database, failure) = match Database::open(options.dir.as_deref()) {
             Ok(database) => (Ok(database), None),
             Err(error) => (Database::open(None), Some(error)),
@@ -182,7 +182,7 @@ impl Writer {
     /// Does the next piece of upkeep. Returns whether more is waiting.
     fn take_care(&mut self) -> bool {
         // An eviction needs a commit, which is not possible while another program reads the file.
-        if self.pace.is_held() {
+        if self.pace.is_blocked() {
             return false;
         }
         let has_more = self.look_after().unwrap_or_else(|error| {

@@ -1,6 +1,6 @@
-//! Says in which way a node fails on purpose, because the test that owns it has asked for that.
+//! Says in which way a node fails on purpose, because its kit has asked for that.
 //!
-//! A *fault* only changes what clients see. The members of a cluster and the owner still reach the node, so a test can
+//! A *fault* only changes what clients see. The members of a cluster and the kit still reach the node, so a test can
 //! change data while its clients can't hear of it. Faults are not stored.
 
 use std::collections::VecDeque;
@@ -35,7 +35,7 @@ impl Fault {
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     fault: RwLock<Fault>,
-    holds: AtomicBool,
+    refuses_registrations: AtomicBool,
 }
 
 impl Faults {
@@ -49,12 +49,12 @@ impl Faults {
     }
 
     /// Whether registrations are refused.
-    pub(crate) fn holds(&self) -> bool {
-        self.holds.load(SeqCst)
+    pub(crate) fn refuses_registrations(&self) -> bool {
+        self.refuses_registrations.load(SeqCst)
     }
 
-    pub(crate) fn hold(&self, holds: bool) {
-        self.holds.store(holds, SeqCst);
+    pub(crate) fn refuse_registrations(&self, refuses: bool) {
+        self.refuses_registrations.store(refuses, SeqCst);
     }
 }
 

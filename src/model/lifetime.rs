@@ -18,8 +18,8 @@ pub enum Lifetime {
     #[default]
     Beats,
     /// The instance never expires, and its health is not checked. In Nacos, such an instance has the flag `marked`.
-    /// Clients can't set this flag. Only an instance that was copied from a Nacos node, or that the owner of a
-    /// node has registered, can have it.
+    /// Clients can't set this flag. Only an instance that was copied from a Nacos node, or that a kit has
+    /// registered, can have it.
     Unlimited,
     /// The instance stays registered as long as its client keeps a connection open.
     Connection(Box<ConnectedClient>),

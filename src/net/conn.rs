@@ -72,7 +72,7 @@ pub struct Conn {
     is_certified: AtomicBool,
     /// Whether faults leave the connection alone, because it is that of a member.
     is_spared: AtomicBool,
-    /// Whether the client has closed its side while it waits for an answer. Only an owned node looks for that.
+    /// Whether the client has closed its side while it waits for an answer. Only the node of a kit looks for that.
     is_abandoned: AtomicBool,
     connections: Arc<Connections>,
     /// The lowest three bits say what the connection is doing (its [`Phase`]). The other bits contain the time at which
@@ -159,7 +159,7 @@ impl Conn {
         (!self.is_spared.load(Ordering::Relaxed) && !self.is_certified()).then_some(&exposure.faults)
     }
 
-    /// Whether the owner of the node wants an error for each request.
+    /// Whether a kit wants an error for each request.
     #[inline]
     pub(crate) fn is_failing(&self) -> bool {
         self.faults().is_some_and(|faults| faults.now() == Fault::Fail)

@@ -1,4 +1,4 @@
-//! Lets the connections of clients suffer from the [`Fault`] of an owned node.
+//! Lets the connections of clients suffer from the [`Fault`] that a kit has asked for.
 //!
 //! This acts on the bytes of a connection, so it treats HTTP and gRPC alike, with their answers, pushes and pings. A
 //! connection that waits for the end of a fault is woken through its [`Conn`]. On other nodes, all calls pass through.

@@ -422,7 +422,7 @@ impl Shared {
             // doesn't count against them.
             let passed = now.duration_since(before).min(every * 2);
             before = now;
-            // Neither does a time that the owner of the node lets them wait.
+            // Neither does a time that a kit lets them wait.
             if matches!(self.fault(), Fault::Hang | Fault::Slow(_)) {
                 continue;
             }

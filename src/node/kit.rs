@@ -1,4 +1,4 @@
-//! Carries out what the owner of an `--owned` node asks for (`guide/owned.md`).
+//! Carries out what a kit asks of its `--owned` node (`guide/owned.md`).
 //!
 //! A line is a *verb*, and for some verbs a space and an argument. Each such line gets one line of JSON as its answer, when
 //! the verb has taken effect. Any other line is only logged, because a parent may write anything to keep its pipe alive.
@@ -21,7 +21,7 @@ const MAX_DELAY_MS: u64 = 3_600_000;
 /// After a hang, the roll call waits at least this long, so that queued requests don't count as signs of life.
 const LEAST_BACKLOG: Duration = Duration::from_millis(100);
 
-/// What the owner can ask for.
+/// What a kit can ask for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
     Stop,
@@ -87,7 +87,7 @@ impl Verb {
     }
 }
 
-/// The controls of an owned node. No route leads here.
+/// The controls that a kit has over its node. No route leads here.
 #[derive(Clone)]
 pub(crate) struct Controls {
     app: Arc<App>,
@@ -104,8 +104,8 @@ impl Controls {
     }
 
     /// Refuses registrations from now on, or accepts them again.
-    pub(crate) fn hold(&self, holds: bool) {
-        self.app.state().faults.hold(holds);
+    pub(crate) fn refuse_registrations(&self, refuses: bool) {
+        self.app.state().faults.refuse_registrations(refuses);
     }
 
     /// Carries out `verb`, and returns the fields of its answer. The caller stops the node after [`Verb::Stop`].
@@ -117,9 +117,9 @@ impl Controls {
             Verb::Slow => self.set(Fault::Slow(delay(argument)?)).await,
             Verb::Cut => self.set(Fault::Cut).await,
             Verb::Fail => self.set(Fault::Fail).await,
-            Verb::Hold => self.hold(true),
+            Verb::Hold => self.refuse_registrations(true),
             Verb::Heal => {
-                self.hold(false);
+                self.refuse_registrations(false);
                 self.set(Fault::None).await;
             }
             Verb::Publish => kit::publish(app, read(argument)?).await?,

@@ -87,12 +87,12 @@ pub(super) async fn excuse_silence(app: Arc<App>, servers: [Server; 2]) {
 }
 
 /// Repeats `attempt` while its result says that another process holds `what`, for at most [`RELEASE_WAIT`].
-pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_held: impl Fn(&T) -> bool) -> T {
+pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_taken: impl Fn(&T) -> bool) -> T {
     let (end, mut result) = (Instant::now() + RELEASE_WAIT, attempt());
-    if is_held(&result) {
+    if is_taken(&result) {
         tracing::info!("waiting up to {RELEASE_WAIT:?} for another process to release {what}");
     }
-    while is_held(&result) && Instant::now() < end {
+    while is_taken(&result) && Instant::now() < end {
         std::thread::sleep(RELEASE_POLL);
         result = attempt();
     }
@@ -106,9 +106,9 @@ pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_held: im
 /// [`Error::Setup`] when another process keeps using the port or this machine doesn't have the address.
 pub(super) fn bind(address: Option<IpAddr>, port: u16) -> Result<Socket> {
     let place = address.map_or_else(|| format!("port {port}"), |address| SocketAddr::new(address, port).to_string());
-    let is_held = |tried: &io::Result<_>| tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
+    let is_taken = |tried: &io::Result<_>| tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
     let choice = if port == 0 { Choice::Free } else { Choice::Given };
-    until_released(&place, || try_bind(address, port, choice), is_held).map_err(|error| match error.kind() {
+    until_released(&place, || try_bind(address, port, choice), is_taken).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Error::Setup(format!("{place} is in use by another process")),
         _ => Error::Setup(format!("can't listen on {place}: {error}")),
     })

@@ -83,8 +83,8 @@ pub(crate) fn leave_password(data_dir: &Path, user: &str, password: &str, token_
         DataDir::at(data_dir).replace(&name, |file| {
             // This command may run as root, and the node as another user. So give the new file to the owner of the data
             // folder. Otherwise the node couldn't read the new password.
-            if let Some(owner) = Account::of_file(&folder).filter(|_| runs_as_root()) {
-                owner.take_file(file)?;
+            if let Some(account) = Account::of_file(&folder).filter(|_| runs_as_root()) {
+                account.take_file(file)?;
             }
             write!(file, "{hash} {user}")
         })

@@ -25,7 +25,7 @@ pub(super) fn check_folder(config: &Config) -> Result<()> {
     super::listener::until_released(
         "the data folder",
         || crate::store::is_locked(&config.data_dir),
-        |is_held| *is_held,
+        |is_taken| *is_taken,
     );
     crate::consensus::check_format(&config.data_dir)
 }

@@ -69,7 +69,7 @@ pub(crate) struct Addresses {
 }
 
 impl Opened {
-    /// Lets the owner of the node make it fail. Without this call, nobody can.
+    /// Lets a kit make the node fail. Without this call, nobody can.
     pub(crate) fn controls(&self) -> Controls {
         Controls::new(&self.app, &self.server, &self.grpc_server)
     }

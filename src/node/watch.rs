@@ -22,7 +22,7 @@ use crate::settings::{self, Member};
 const POLL: Duration = Duration::from_secs(5);
 /// An editor may write the file cluster.conf in several steps. So after a change, the node reads the file only when no
 /// further change has been reported for this time.
-const QUIET_TIME: Duration = Duration::from_millis(100);
+const SETTLE_TIME: Duration = Duration::from_millis(100);
 /// If the changes of cluster.conf don't stop, the node reads the file after this time anyway.
 const MAX_DELAY: Duration = Duration::from_millis(500);
 
@@ -67,7 +67,7 @@ impl FileWatcher {
             }
             if timeout(poll, self.changed.notified()).await.is_ok() {
                 let end = Instant::now() + MAX_DELAY;
-                while Instant::now() < end && timeout(QUIET_TIME, self.changed.notified()).await.is_ok() {}
+                while Instant::now() < end && timeout(SETTLE_TIME, self.changed.notified()).await.is_ok() {}
             }
         }
     }

@@ -80,7 +80,7 @@ fn encode(state: &[u8], at_ms: u64) -> Vec<u8> {
 /// All users can write to the folder, so a mark only counts if it is from this user or from the owner of its file.
 fn is_trusted(mark: &Metadata, file: &Metadata) -> bool {
     let trusted = [Account::of_process(), Account::of_file(file)];
-    Account::of_file(mark).is_some_and(|owner| trusted.iter().flatten().any(|one| one.user == owner.user))
+    Account::of_file(mark).is_some_and(|account| trusted.iter().flatten().any(|one| one.user == account.user))
 }
 
 /// Always makes a new file, so that it follows no link that another user has put there.

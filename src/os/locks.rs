@@ -73,14 +73,14 @@ pub(crate) fn is_locked(path: &Path) -> bool {
     }
 }
 
-/// Lets others read the file at `path`, which a library has opened and locked. `holder` is the library's value that has
+/// Lets others read the file at `path`, which a library has opened and locked. `opener` is the library's value that has
 /// this file in a field named `file`. Only Windows needs this, but the unit tests of all systems do it.
 ///
 /// Only the handle that has taken a lock can release it. sled keeps its handle to itself, except that it shows the
 /// number in its `Debug` text. So this function duplicates the handle with that number, and makes sure that it is the
 /// right one.
 #[cfg(any(windows, test))]
-pub(crate) fn share_with_readers(holder: &dyn std::fmt::Debug, path: &Path) -> io::Result<()> {
+pub(crate) fn share_with_readers(opener: &dyn std::fmt::Debug, path: &Path) -> io::Result<()> {
     use filedescriptor::{AsRawFileDescriptor, FileDescriptor, RawFileDescriptor};
 
     struct Handle(usize);
@@ -92,7 +92,7 @@ pub(crate) fn share_with_readers(holder: &dyn std::fmt::Debug, path: &Path) -> i
     }
 
     let unknown = || io::Error::other(format!("the handle that locks {} can't be found", path.display()));
-    let handle = Handle(handle_in(&format!("{holder:?}")).ok_or_else(unknown)?);
+    let handle = Handle(handle_in(&format!("{opener:?}")).ok_or_else(unknown)?);
     let file = FileDescriptor::dup(&handle).and_then(|copy| copy.as_file()).map_err(io::Error::other)?;
     if !super::files::is_same_file(&file, path) {
         return Err(unknown());

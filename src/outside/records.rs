@@ -17,8 +17,9 @@ pub(crate) fn other_entry<'r>(record: &'r Outsider, person: &Person) -> Option<&
 /// whether this node has accepted the same password for this record before.
 pub(crate) fn after_login(mut record: Outsider, person: &Person, is_confirmed: bool) -> Outsider {
     // A record without roles is that of a leaver. If another member has noticed that, this one still remembers the password.
-    let is_same_person = |owner: &Entry| is_confirmed && record.roles.is_some() && person.roles.is_subset(&owner.roles);
-    if other_entry(&record, person).is_some_and(|owner| !is_same_person(owner)) {
+    let is_same_person =
+        |earlier: &Entry| is_confirmed && record.roles.is_some() && person.roles.is_subset(&earlier.roles);
+    if other_entry(&record, person).is_some_and(|earlier| !is_same_person(earlier)) {
         // The new salt is not random, so that two members agree on it.
         record.salt = digest(&format!("{} {}", record.salt, person.subject));
     }
@@ -30,7 +31,7 @@ pub(crate) fn after_login(mut record: Outsider, person: &Person, is_confirmed: b
 pub(crate) fn after_review(record: Outsider, person: Option<&Person>) -> Outsider {
     let Some(person) = person else { return Outsider { roles: None, ..record } };
     match other_entry(&record, person) {
-        Some(owner) => Outsider { roles: Some(&owner.roles & &person.roles), ..record },
+        Some(earlier) => Outsider { roles: Some(&earlier.roles & &person.roles), ..record },
         None => after_login(record, person, false),
     }
 }

@@ -32,17 +32,17 @@ pub fn now_ms(registry: &Registry, commit: &Commit) -> u64 {
     registry.ref_floor_ms().max(commit.time().now_us() / 1_000)
 }
 
-/// An instance of a service. The slot holds its fixed properties, such as IP address and port. The second value holds
+/// An instance of a service. The slot has its fixed properties, such as IP address and port. The second value has
 /// the properties that can change.
-type Held = (Arc<Slot>, Arc<Instance>);
+type Listed = (Arc<Slot>, Arc<Instance>);
 
 /// Returns the data of an instance that are written to the JSON text for clients.
-pub fn host((slot, instance): &Held) -> Host<'_> {
+pub fn host((slot, instance): &Listed) -> Host<'_> {
     Host { cluster: slot.cluster(), ip: slot.ip(), port: slot.port(), ephemeral: slot.is_ephemeral(), instance }
 }
 
 /// Adds the entries that a batch has registered at the address of another one, each behind the first.
-pub(crate) fn with_further_entries(instances: Vec<Held>) -> Vec<Held> {
+pub(crate) fn with_further_entries(instances: Vec<Listed>) -> Vec<Listed> {
     let mut all = Vec::with_capacity(instances.len());
     for (slot, instance) in instances {
         let further: Vec<_> = instance.further_entries().into_iter().map(|one| (slot.clone(), one.into())).collect();
@@ -81,9 +81,9 @@ pub(crate) fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKe
 /// moment. `env` is a parameter of the client's request, which is repeated in the text.
 pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str, now_ms: u64) -> Bytes {
     let all = with_further_entries(view.instances_for_clients());
-    let held = chosen(&all, key.clusters);
+    let listed = chosen(&all, key.clusters);
     if matches!(key.form, ListForm::Grpc | ListForm::V2 | ListForm::V3) {
-        return build_service_info(service, view, key, &held, now_ms);
+        return build_service_info(service, view, key, &listed, now_ms);
     }
     let name = &service.key().name;
     let list = ListShape {
@@ -96,26 +96,26 @@ pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str
         env,
         metadata: &view.settings.metadata,
     };
-    if held.is_empty() {
+    if listed.is_empty() {
         return list.empty().into();
     }
-    let protected = is_protected(Protection::Nacos1, view, &held);
-    let enabled = held.into_iter().filter(|(_, instance)| instance.enabled);
+    let protected = is_protected(Protection::Nacos1, view, &listed);
+    let enabled = listed.into_iter().filter(|(_, instance)| instance.enabled);
     let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|(_, instance)| instance.healthy || protected);
     let unhealthy = unhealthy.into_iter().filter(|_| !key.healthy_only).map(|one| (host(one), false));
     list.full(unhealthy.chain(healthy.into_iter().map(|one| (host(one), true)))).into()
 }
 
-fn is_protected(rule: Protection, view: &ServiceView, held: &[&Held]) -> bool {
-    rule.reached(&view.settings, held.iter().map(|(_, instance)| instance)).is_some()
+fn is_protected(rule: Protection, view: &ServiceView, listed: &[&Listed]) -> bool {
+    rule.reached(&view.settings, listed.iter().map(|(_, instance)| instance)).is_some()
 }
 
-/// Builds the list of the instances `held` in the form of Nacos 2.x or 3.x. A request for healthy instances only gets
+/// Builds the list of `all` instances in the form of Nacos 2.x or 3.x. A request for healthy instances only gets
 /// those that are really healthy. All other requests also get the others, and if too few instances are healthy, all of
 /// them are shown as healthy.
-fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, held: &[&Held], now_ms: u64) -> Bytes {
-    let protected = !key.healthy_only && is_protected(Protection::Nacos2, view, held);
-    let shown = held.iter().filter(|(_, instance)| instance.enabled && (instance.healthy || !key.healthy_only));
+fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, all: &[&Listed], now_ms: u64) -> Bytes {
+    let protected = !key.healthy_only && is_protected(Protection::Nacos2, view, all);
+    let shown = all.iter().filter(|(_, instance)| instance.enabled && (instance.healthy || !key.healthy_only));
     let hosts = shown.map(|one| (host(one), one.1.healthy || protected));
     print_service_info(&service.key().name, key, protected, service.sending_ms(view, now_ms), hosts)
 }
@@ -158,13 +158,13 @@ const MAX_REPEATS: u8 = 2;
 ///
 /// If a cluster is named twice, its instances are in the list twice, as in Nacos. Further repetitions are ignored.
 /// Otherwise a short request could ask for an enormous answer.
-pub fn chosen<'h>(all: &'h [Held], clusters: &str) -> Vec<&'h Held> {
+pub fn chosen<'h>(all: &'h [Listed], clusters: &str) -> Vec<&'h Listed> {
     if clusters.is_empty() {
         return all.iter().collect();
     }
-    let mut by_name: HashMap<&str, (u8, Vec<&Held>)> = HashMap::new();
-    for held in all {
-        by_name.entry(held.0.cluster()).or_default().1.push(held);
+    let mut by_name: HashMap<&str, (u8, Vec<&Listed>)> = HashMap::new();
+    for listed in all {
+        by_name.entry(listed.0.cluster()).or_default().1.push(listed);
     }
     let mut chosen = Vec::new();
     for name in clusters.split(',') {
@@ -186,7 +186,7 @@ pub fn checksum_of(service: &Service) -> Arc<str> {
 
 /// Computes the checksum of a service. It always includes all clusters of the service, even if a client asks for the
 /// instances of only one cluster.
-fn build_checksum(name: &str, view: &ServiceView, all: &[Held]) -> String {
+fn build_checksum(name: &str, view: &ServiceView, all: &[Listed]) -> String {
     let clusters: Vec<_> = view.clusters.iter().map(|(name, settings)| (&**name, &**settings)).collect();
     let hosts: Vec<_> = all.iter().map(host).collect();
     checksum(name, view.settings.protect_threshold, &clusters, &hosts)

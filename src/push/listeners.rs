@@ -304,7 +304,7 @@ impl Listener {
     }
 
     /// Returns all keys, each with the MD5 that the client has.
-    pub(crate) fn held(&self) -> Vec<(Key, Box<str>)> {
+    pub(crate) fn cached(&self) -> Vec<(Key, Box<str>)> {
         self.shared.state.lock().md5s.iter().map(|(watch, md5)| (watch.key.clone(), md5.clone())).collect()
     }
 
@@ -320,9 +320,9 @@ impl Listener {
     }
 
     /// Whether the client listens to `key`, and has another text than that with this MD5.
-    pub(crate) fn holds_other(&self, key: &Key, md5: &str) -> bool {
+    pub(crate) fn has_other(&self, key: &Key, md5: &str) -> bool {
         let state = self.shared.state.lock();
-        Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|held| **held != *md5)
+        Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|cached| **cached != *md5)
     }
 
     /// Takes the next key that has changed.

@@ -215,7 +215,7 @@ impl State {
 
     /// Whether all subscribers of `service` have acknowledged its latest change, or have asked for the list since.
     pub(super) fn has_delivered(&self, service: &ServiceKey) -> bool {
-        !self.throttle.holds_back(service) && self.subscriptions.of(service).all(|one| !one.lacks_list)
+        !self.throttle.defers(service) && self.subscriptions.of(service).all(|one| !one.lacks_list)
     }
 
     /// Returns true if this node still waits for the acknowledgement of a datagram. The result is false if the datagram

@@ -354,7 +354,7 @@ impl Streams {
         let state = self.state.lock();
         let Some(subscribers) = state.services.get(service) else { return true };
         let has_list = |one: &Subscriber| one.topics.iter().all(|(_, topic)| one.outbox.has_list(topic));
-        !has_changed && !state.throttle.holds_back(service) && subscribers.values().all(has_list)
+        !has_changed && !state.throttle.defers(service) && subscribers.values().all(has_list)
     }
 
     /// Fills the outboxes with everything that is due at `now_ms`.

@@ -52,7 +52,7 @@ impl Throttle {
     }
 
     /// Whether a change of `service` waits for the end of a pause.
-    pub(super) fn holds_back(&self, service: &ServiceKey) -> bool {
+    pub(super) fn defers(&self, service: &ServiceKey) -> bool {
         self.pauses.get(service).is_some_and(|pause| pause.changed)
     }
 

@@ -160,21 +160,23 @@ impl Registry {
     }
 
     /// Whether all peers count pulses, so that they need no reports about connected clients.
-    pub(crate) fn is_quiet(&self) -> bool {
+    pub(crate) fn are_pulses_counted(&self) -> bool {
         let peers = self.leases.peers.read();
         !peers.is_empty() && peers.values().all(|peer| matches!(peer.kind, Kind::CountsPulses | Kind::Left))
     }
 
     /// Whether this member has to report its connected clients, because its pulse doesn't renew them at every peer.
     pub(crate) fn must_report(&self) -> bool {
-        !self.is_quiet() || self.awaits_clients() || self.leases.peers.read().values().any(|peer| peer.is_indirect)
+        !self.are_pulses_counted()
+            || self.awaits_clients()
+            || self.leases.peers.read().values().any(|peer| peer.is_indirect)
     }
 
     pub(crate) fn awaits_clients(&self) -> bool {
         self.leases.awaits_clients.load(Relaxed) || self.leases.is_hanging.load(Relaxed)
     }
 
-    /// Notes whether the owner of this member lets it hang. It then expires nothing, so its pulse must renew nothing.
+    /// Notes whether a kit lets this member hang. It then expires nothing, so its pulse must renew nothing.
     pub(crate) fn note_hang(&self, is_hanging: bool) {
         self.leases.is_hanging.store(is_hanging, Relaxed);
     }

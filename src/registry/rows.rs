@@ -29,7 +29,7 @@ pub(super) enum Table {
 
 impl Table {
     /// Returns the tables that hold rows of the kinds for which `is_wanted` returns true.
-    pub(super) fn holding(is_wanted: impl Fn(RowKind) -> bool) -> BTreeSet<Self> {
+    pub(super) fn with_rows(is_wanted: impl Fn(RowKind) -> bool) -> BTreeSet<Self> {
         RowKind::ALL.iter().copied().filter(|kind| is_wanted(*kind)).flat_map(Self::of).copied().collect()
     }
 
@@ -77,7 +77,7 @@ impl RowCursor {
 
     fn of_tables(registry: &Registry, is_wanted: impl Fn(&Table) -> bool) -> Self {
         let mut cursor = Self::default();
-        for table in Table::holding(|_| true).into_iter().filter(is_wanted) {
+        for table in Table::with_rows(|_| true).into_iter().filter(is_wanted) {
             match table {
                 Table::Settings => cursor.settings = registry.settings.keys().into_iter(),
                 Table::Services => {

@@ -140,10 +140,10 @@ impl Settings {
     }
 
     /// Whether `user` has been granted the admin role and must keep it. A person from outside may leave, so they can
-    /// lose it unless they are its last holder.
+    /// lose it unless they are the last to have it.
     pub(crate) fn is_permanent_admin(&self, user: &str) -> bool {
         let is_from_outside = is_ldap_user(user) || self.outsider(user).is_some();
-        let has_other = || self.roles().iter().any(|(role, holder)| **role == *ADMIN_ROLE && **holder != *user);
+        let has_other = || self.roles().iter().any(|(role, grantee)| **role == *ADMIN_ROLE && **grantee != *user);
         self.is_granted_admin(user) && !(is_from_outside && has_other())
     }
 
@@ -160,7 +160,7 @@ impl Settings {
             SettingKey::Role { role, user } => Some((role, user)),
             _ => None,
         });
-        roles.filter(|(_, holder)| ***holder == *user).map(|(role, _)| role.clone()).collect()
+        roles.filter(|(_, grantee)| ***grantee == *user).map(|(role, _)| role.clone()).collect()
     }
 
     /// Whether a role has a permission for which `fits` returns `true`. `fits` gets the resource and the action of each

@@ -51,7 +51,7 @@ pub fn read_password(input: impl Read) -> Result<String> {
     }
 }
 
-/// Returns the properties of a file, in the order of their lines, and adds `warnings` about doubtful lines.
+/// Returns the properties of a file, in the order of their lines, and adds `warnings` about questionable lines.
 ///
 /// Bytes that are not UTF-8 become the replacement character. Files made for Nacos often have such bytes in comments or
 /// in properties that nacre ignores, where they do no harm.

@@ -121,7 +121,7 @@ pub(super) struct Sources {
     pub(super) skipped: HashMap<&'static str, Error>,
     /// The properties that have been read, in the order of reading.
     pub(super) settings: Vec<Setting>,
-    /// Warnings about doubtful settings. They become [`Config::warnings`](super::Config::warnings).
+    /// Warnings about questionable settings. They become [`Config::warnings`](super::Config::warnings).
     pub(super) warnings: Vec<String>,
     /// Names of properties that nacre ignores. They become [`Config::unused`](super::Config::unused).
     pub(super) unused: Vec<String>,
@@ -246,15 +246,15 @@ impl Sources {
             return Err(Error::Setup(format!("{source}: not UTF-8; save the file as UTF-8 or use \\uXXXX")));
         }
         // Such a value would carry the secret into every message that names it, such as one about a path. Only a
-        // name that leaves no doubt stops the start.
+        // name that is unambiguous stops the start.
         let is_sure =
             |name: &str| ["password", "secret", "identityvalue"].iter().any(|word| canonical(name).contains(word));
         if !key.is_secret && setting.has_swallowed(is_sure) {
             return Err(setting.error("the value runs on into a secret property, which needs a line of its own"));
         }
         let value = rule(text).map_err(|allowed| setting.error(&value::must_be(text, &allowed)))?;
-        if let Some(doubt) = value::doubt(text) {
-            self.warnings.push(format!("{} ({source}): {doubt}", setting.name));
+        if let Some(caveat) = value::caveat(text) {
+            self.warnings.push(format!("{} ({source}): {caveat}", setting.name));
         }
         self.settings.push(setting);
         Ok(value)

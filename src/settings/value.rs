@@ -178,7 +178,7 @@ pub(super) fn is_full_width(c: char) -> bool {
 }
 
 /// Returns what is part of a value although its author has hardly meant it so. The answer never repeats the value.
-pub(super) fn doubt(text: &str) -> Option<&'static str> {
+pub(super) fn caveat(text: &str) -> Option<&'static str> {
     let is_quoted = |quote: char| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
     if text.contains(is_full_width) {
         Some("the value has full-width punctuation, which doesn't count as that of ASCII")
@@ -195,7 +195,7 @@ pub(super) fn doubt(text: &str) -> Option<&'static str> {
 
 /// Returns the fault of a text that a rule has refused, with its likely cause.
 pub(super) fn must_be(text: &str, allowed: &str) -> String {
-    doubt(text).map_or_else(|| format!("must be {allowed}"), |doubt| format!("must be {allowed}; {doubt}"))
+    caveat(text).map_or_else(|| format!("must be {allowed}"), |caveat| format!("must be {allowed}; {caveat}"))
 }
 
 /// Returns the name at the beginning of a line.

@@ -2,7 +2,7 @@
 //!
 //! The time goes to the tail every second. A store at rest spares its disk, and only writes a liveness mark in memory.
 //! A reboot or a new container takes the liveness mark, and a power cut also takes what the tail has not synced. So the
-//! time is synced at a longer interval too, and a start gives the node the benefit of that much doubt.
+//! time is synced at a longer interval too, and a start allows for that interval.
 
 use super::{CHECK_INTERVAL_MS, Disk, Store, has_passed};
 
@@ -36,12 +36,12 @@ impl Ending {
     /// Returns the downtime that counts if `unseen_ms` have passed since the last noted time. The node may have run
     /// on for a while, so a downtime only exceeds `max_downtime_ms` if that is certain.
     pub(crate) fn downtime_ms(self, unseen_ms: u64, max_downtime_ms: u64) -> u64 {
-        let doubt_ms = match self {
+        let grace_ms = match self {
             Self::Closed => 0,
             Self::Killed => NOTE_DISTANCE_MS.min(lag_ms(max_downtime_ms)),
             Self::Vanished => lag_ms(max_downtime_ms),
         };
-        if unseen_ms.saturating_sub(doubt_ms) > max_downtime_ms { unseen_ms } else { unseen_ms.min(max_downtime_ms) }
+        if unseen_ms.saturating_sub(grace_ms) > max_downtime_ms { unseen_ms } else { unseen_ms.min(max_downtime_ms) }
     }
 }
 

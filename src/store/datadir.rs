@@ -1,7 +1,7 @@
 //! Owns the data folder. Every other module of a running node changes files there through a [`DataDir`].
 //!
 //! ```text
-//!  owner of a file -> DataDir -> fence: is this still our folder, on our disk? -> file system
+//!  writer of a file -> DataDir -> fence: is this still our folder, on our disk? -> file system
 //!                       |
 //!                     layout: all names, and how each is treated
 //! ```
@@ -96,7 +96,7 @@ impl DataDir {
     }
 
     /// Keeps the fence up until the result is dropped, for a writer that outlasts the store.
-    pub(crate) fn hold(&self) -> impl Send + use<> {
+    pub(crate) fn keep_fence(&self) -> impl Send + use<> {
         fence::covering(&self.dir)
     }
 

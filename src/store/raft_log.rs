@@ -37,7 +37,7 @@ const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// data.
 const MAX_BYTES: usize = 1 << 30;
 
-/// Bytes that several owners share without copying them.
+/// Bytes that several values share without copying them.
 pub type Shared = Arc<[u8]>;
 
 /// What one member of a Raft group has stored: its log entries, and a few records such as its vote.

@@ -69,7 +69,7 @@ const MIN_FREE_BYTES: u64 = 1 << 20;
 enum OlderGenerations {
     Sound,
     /// A sync has failed or the folder had vanished. Data that look stored may therefore be missing on the disk.
-    Doubtful,
+    Distrusted,
     /// Some of the stored data are missing or unreadable. The damaged files are kept, so that people can examine them.
     Damaged,
 }
@@ -173,7 +173,7 @@ impl Wal {
 
     fn close_generation(&mut self) {
         if self.engine.take().is_some_and(|engine| engine.sync().is_err()) {
-            self.mark_doubtful();
+            self.distrust_older();
         }
     }
 
@@ -182,14 +182,14 @@ impl Wal {
         self.follow_remount()?;
         self.fence.renew().inspect_err(|_| self.make_way())?;
         if !self.lock.is_in_place(self.folder.path()) {
-            self.mark_doubtful();
+            self.distrust_older();
             // After a remount, the path may lead to the very file that is locked.
             self.lock.release();
             self.lock = Lock::try_take(self.folder.path())?;
         }
         if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
             self.checkpoint.has_list = false;
-            self.mark_doubtful();
+            self.distrust_older();
         }
         Ok(())
     }
@@ -198,7 +198,7 @@ impl Wal {
     fn sync_older(&mut self) -> Result<(), StoreError> {
         for source in self.folder.sources().unwrap_or_default().iter().filter(|source| source.path.exists()) {
             if let Err(error) = open_to_sync(&source.path).and_then(|file| sync_content(&file)) {
-                self.mark_doubtful();
+                self.distrust_older();
                 return Err(StoreError::because("the log can't be synced", &error));
             }
         }
@@ -216,7 +216,7 @@ impl Wal {
     fn complete_folder(&mut self) -> Result<(), StoreError> {
         self.open_tail()?;
         self.store_list()?;
-        if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Doubtful {
+        if !matches!(self.folder.current(), Current::Names(_)) && self.older != OlderGenerations::Distrusted {
             self.folder.set_current(self.list.begin).map_err(|error| self.unwritable("CURRENT", &error))?;
         }
         Ok(())
@@ -267,8 +267,8 @@ impl Wal {
     }
 
     /// Notes that the older generations may have lost data.
-    pub(super) fn mark_doubtful(&mut self) {
-        self.older = self.older.max(OlderGenerations::Doubtful);
+    pub(super) fn distrust_older(&mut self) {
+        self.older = self.older.max(OlderGenerations::Distrusted);
     }
 
     /// Lets tests make the next write or sync fail.
@@ -361,7 +361,7 @@ impl Wal {
         for older in self.folder.generations().unwrap_or_default().into_iter().filter(|older| *older < first) {
             let gone = match self.older {
                 OlderGenerations::Damaged => self.fence.move_aside(older, wall_now_ms).map(|path| aside.push(path)),
-                OlderGenerations::Sound | OlderGenerations::Doubtful => self.fence.remove(older),
+                OlderGenerations::Sound | OlderGenerations::Distrusted => self.fence.remove(older),
             };
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some of its rows were removed,

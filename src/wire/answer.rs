@@ -98,7 +98,7 @@ pub(crate) fn check(bytes: usize, max_bytes: usize) -> Result<()> {
 }
 
 /// Fails if these instances of a service don't fit into an answer that has `bytes` already. Lists are printed after every
-/// change, so this only estimates the fields of fixed size, and only reads the texts if their length leaves a doubt.
+/// change, so this only estimates the fields of fixed size, and only reads the texts if their length could matter.
 pub(crate) fn check_hosts<'h>(
     bytes: usize,
     service: &str,

@@ -85,8 +85,8 @@ impl Count {
             self.leavers = 0;
         }
         let needed_ms = now_ms.saturating_sub(self.born_ms).min(DAY_MS) / 2;
-        let held = self.higher.partition_point(|(_, since_ms)| now_ms.saturating_sub(*since_ms) >= needed_ms);
-        self.usual = self.higher.drain(..held).next_back().map_or(self.usual, |(number, _)| number);
+        let lasting = self.higher.partition_point(|(_, since_ms)| now_ms.saturating_sub(*since_ms) >= needed_ms);
+        self.usual = self.higher.drain(..lasting).next_back().map_or(self.usual, |(number, _)| number);
     }
 
     pub(super) fn change(&mut self, swing: &Swing, now: Now) {

@@ -12,7 +12,7 @@ use crate::webhook::{Obstacle, Telling};
 /// No more entries are read while this many wait.
 const MAX_WAITING: usize = 10_000;
 /// A message is due when no further entry has come for this many ms.
-const QUIET_MS: u64 = 2_000;
+const SETTLE_MS: u64 = 2_000;
 /// It is due at the latest when its first entry has waited for this many ms.
 const GATHER_MS: u64 = 15_000;
 /// Two messages are at least this many ms apart, because chats take about 20 in a minute.
@@ -92,7 +92,7 @@ pub(super) struct Outbox {
     /// The attempts that have failed since the last success.
     failures: u32,
     /// Whether the receiver has asked for the present pause. No other member takes over then.
-    is_held: bool,
+    is_told_to_wait: bool,
     /// Whether the receiver has refused even a notice since the last success, so that no text is to blame.
     refuses_all: bool,
     sieve: Sieve,
@@ -180,7 +180,8 @@ impl Outbox {
     }
 
     pub(super) fn progress(&self, tokens: &[Token]) -> Vec<Progress> {
-        let (sending, waiting): (Vec<_>, Vec<_>) = self.waiting.iter().partition(|one| one.is_sending || self.is_held);
+        let (sending, waiting): (Vec<_>, Vec<_>) =
+            self.waiting.iter().partition(|one| one.is_sending || self.is_told_to_wait);
         let [sending, waiting] =
             [sending, waiting].map(|some| some.iter().map(|one| one.token).collect::<BTreeSet<_>>());
         let progress = |token: &Token| match token {
@@ -196,11 +197,11 @@ impl Outbox {
     /// call [`claim`](Self::claim).
     pub(super) fn due(&mut self, now_ms: u64) -> Option<Vec<Token>> {
         let (first, last) = self.waiting.first().zip(self.waiting.last())?;
-        let is_complete = now_ms >= last.since_ms + QUIET_MS || now_ms >= first.since_ms + GATHER_MS;
+        let is_complete = now_ms >= last.since_ms + SETTLE_MS || now_ms >= first.since_ms + GATHER_MS;
         if !is_complete || now_ms < self.next_ms {
             return None;
         }
-        (self.next_ms, self.is_held) = (now_ms + ASK_MS, false);
+        (self.next_ms, self.is_told_to_wait) = (now_ms + ASK_MS, false);
         Some(self.waiting.iter().map(|one| one.token).collect())
     }
 
@@ -248,7 +249,7 @@ impl Outbox {
             (now_ms + (FIRST_RETRY_MS << self.failures.min(16)).min(MAX_RETRY_MS), self.failures.saturating_add(1))
         };
         if let Some(Obstacle::Pause(ms)) = obstacle {
-            (self.next_ms, self.is_held) = (self.next_ms.max(now_ms + ms.min(MAX_PAUSE_MS)), true);
+            (self.next_ms, self.is_told_to_wait) = (self.next_ms.max(now_ms + ms.min(MAX_PAUSE_MS)), true);
         }
         is_done
     }
@@ -368,7 +369,7 @@ mod tests {
         let mut first = of_member(&[Action::Registered, Action::Deregistered]);
         first.claim(&[]);
         first.finish(None, 0);
-        let tokens = of_member(&[Action::Registered, Action::Removed, Action::Registered]).due(QUIET_MS).unwrap();
+        let tokens = of_member(&[Action::Registered, Action::Removed, Action::Registered]).due(SETTLE_MS).unwrap();
         assert_eq!(first.progress(&tokens), [Progress::Delivered, Progress::Delivered, Progress::None]);
     }
 

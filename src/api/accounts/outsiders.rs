@@ -20,9 +20,9 @@ use crate::outside::directory::Directory;
 use crate::outside::provider::Provider;
 use crate::settings::outside::OutsideSettings;
 
-/// A role only exists while a user holds it. This user holds those of groups, so that their permissions don't depend on
+/// A role only exists while a user has it. This user has those of groups, so that their permissions don't depend on
 /// who has logged in. Nobody can log in as this user.
-const HOLDER: &str = "(groups)";
+const GROUPS_USER: &str = "(groups)";
 /// Another member may store the same user at the same time, so a write is tried this often.
 const TRIES: usize = 3;
 
@@ -80,7 +80,7 @@ pub(crate) fn may_get_password(app: &App, user: &str, caller: Option<&str>) -> b
         || user.starts_with(OIDC_PREFIX) && servers.provider.is_some();
     match app.registry.settings().user(user) {
         None => !has_server,
-        Some(stored) if user == HOLDER => Outsider::read(&stored.password_hash).is_none(),
+        Some(stored) if user == GROUPS_USER => Outsider::read(&stored.password_hash).is_none(),
         Some(_) => !is_outsider(app, user) || !has_server && caller != Some(user),
     }
 }
@@ -117,9 +117,9 @@ pub(crate) fn is_from_group(app: &App, role: &str, user: &str) -> bool {
 /// Lets a role that groups can give exist before it gets a permission.
 pub(super) async fn prepare_role(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
     let gives_any = servers(app).provider.is_some_and(|provider| provider.settings.roles.is_empty());
-    let is_held = || app.registry.settings().roles().iter().any(|(held, _)| held == role);
-    if (gives_any && is_role_name(role) || roles_of_groups(app).contains(role)) && !is_held() {
-        hold(app, admitted, role).await?;
+    let is_granted = || app.registry.settings().roles().iter().any(|(granted, _)| granted == role);
+    if (gives_any && is_role_name(role) || roles_of_groups(app).contains(role)) && !is_granted() {
+        grant_to_groups(app, admitted, role).await?;
     }
     Ok(())
 }
@@ -128,22 +128,24 @@ pub(super) async fn prepare_role(app: &App, admitted: &Admitted, role: &Arc<str>
 pub(super) async fn keep_roles(app: &App, admitted: &Admitted, user: &str, only: Option<&str>) -> Result<()> {
     let of_groups = roles_of_groups(app);
     for role in app.registry.settings().granted_to(user) {
-        if user != HOLDER && of_groups.contains(&role) && only.is_none_or(|only| *only == *role) {
-            hold(app, admitted, &role).await?;
+        if user != GROUPS_USER && of_groups.contains(&role) && only.is_none_or(|only| *only == *role) {
+            grant_to_groups(app, admitted, &role).await?;
         }
     }
     Ok(())
 }
 
-/// Grants a role to [`HOLDER`], and creates that user if necessary.
-async fn hold(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
+/// Grants a role to [`GROUPS_USER`], and creates that user if necessary.
+async fn grant_to_groups(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
     if **role == *ADMIN_ROLE {
         return Ok(());
-    } else if app.registry.settings().user(HOLDER).is_some() && may_get_password(app, HOLDER, None) {
-        return Err(Error::Input(format!("the name {HOLDER} is needed for the roles of groups; delete that user")));
+    } else if app.registry.settings().user(GROUPS_USER).is_some() && may_get_password(app, GROUPS_USER, None) {
+        return Err(Error::Input(format!(
+            "the name {GROUPS_USER} is needed for the roles of groups; delete that user"
+        )));
     }
-    store(app, admitted, || HOLDER.to_owned(), "", |record| record).await?;
-    change(app, admitted, AccountChange::Grant { role: role.clone(), user: HOLDER.into() }).await
+    store(app, admitted, || GROUPS_USER.to_owned(), "", |record| record).await?;
+    change(app, admitted, AccountChange::Grant { role: role.clone(), user: GROUPS_USER.into() }).await
 }
 
 /// Returns the author of what a login from this address stores.

@@ -23,7 +23,7 @@ use crate::push::listeners::{Identity, Listener, MAX_KEYS, Watch, too_many_keys}
 const MAX_NAME_CHARS: usize = 200;
 
 /// A key with the MD5 of the text that a client has under it. The MD5 is empty if the client has none.
-pub(crate) type Held = (Watch, String);
+pub(crate) type Cached = (Watch, String);
 
 /// Creates a listener without any keys. `names` are those of the client's application and library.
 pub(crate) fn open(app: &App, peer: IpAddr, reader: Reader, names: [&str; 2]) -> Listener {
@@ -39,32 +39,32 @@ pub(crate) fn check_count(keys: usize) -> Result<()> {
 }
 
 /// Adds keys to a listener, and returns those under which the client has to read another text.
-pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
-    held.iter().try_for_each(|(watch, _)| require(app, admitted, Action::Read, &watch.key))?;
+pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, cached: &[Cached]) -> Result<Vec<Watch>> {
+    cached.iter().try_for_each(|(watch, _)| require(app, admitted, Action::Read, &watch.key))?;
     check_serving(app, admitted)?;
-    listener.add(held)?;
-    outdated(app, listener, admitted.standing(), held.iter())
+    listener.add(cached)?;
+    outdated(app, listener, admitted.standing(), cached.iter())
 }
 
 /// Like [`listen`], for a long poll. It has to [`wait`] next if nothing has changed.
-pub(crate) fn poll(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
-    listen(app, admitted, listener, held).inspect(|_| recovery::note_poll(app, keys(held)))
+pub(crate) fn poll(app: &App, admitted: &Admitted, listener: &Listener, cached: &[Cached]) -> Result<Vec<Watch>> {
+    listen(app, admitted, listener, cached).inspect(|_| recovery::note_poll(app, keys(cached)))
 }
 
-fn keys(held: &[Held]) -> impl Iterator<Item = &Key> {
-    held.iter().map(|(watch, _)| &watch.key)
+fn keys(cached: &[Cached]) -> impl Iterator<Item = &Key> {
+    cached.iter().map(|(watch, _)| &watch.key)
 }
 
-/// Waits until the client has to read another text under some of the keys that it `held`, and returns these.
-pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, held: &[Held]) -> Result<Vec<Watch>> {
-    let _waiting = WaitingPoll::begin(app, keys(held));
+/// Waits until the client has to read another text under some of the keys that it has `cached`, and returns these.
+pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, cached: &[Cached]) -> Result<Vec<Watch>> {
+    let _waiting = WaitingPoll::begin(app, keys(cached));
     loop {
         let due = listener.due().await;
         let standing = current::standing(app).await;
-        let changed = outdated(app, listener, standing, held.iter().filter(|(watch, _)| due.contains(watch)))?;
+        let changed = outdated(app, listener, standing, cached.iter().filter(|(watch, _)| due.contains(watch)))?;
         changed.iter().try_for_each(|watch| require(app, admitted, Action::Read, &watch.key))?;
         if !changed.is_empty() {
-            recovery::note_poll(app, keys(held));
+            recovery::note_poll(app, keys(cached));
             return Ok(changed);
         }
     }
@@ -75,10 +75,10 @@ fn outdated<'h>(
     app: &App,
     listener: &Listener,
     standing: Standing,
-    held: impl Iterator<Item = &'h Held>,
+    cached: impl Iterator<Item = &'h Cached>,
 ) -> Result<Vec<Watch>> {
     let table = app.registry.configurations();
-    let is_outdated = |(watch, md5): &&Held| match table.visible(&watch.key, || &listener.identity().reader) {
+    let is_outdated = |(watch, md5): &&Cached| match table.visible(&watch.key, || &listener.identity().reader) {
         // The client couldn't read an incomplete text, and would ask again without a pause.
         Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
         // After damage, only the history shows that the client's text is an earlier one.
@@ -91,7 +91,7 @@ fn outdated<'h>(
         }
         None => !md5.is_empty() && !table.doubts(&watch.key),
     };
-    let outdated: Vec<Watch> = held.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
+    let outdated: Vec<Watch> = cached.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
     // After an error the client asks again, maybe another member.
     if outdated.is_empty() || standing == Standing::Current { Ok(outdated) } else { Err(standing.refusal()) }
 }
@@ -104,8 +104,8 @@ pub(crate) fn check_no_way_back(
     was_notified: bool,
     (key, md5): (&Key, &str),
 ) -> Result<()> {
-    let may_hold_other = was_notified || listener.is_some_and(|listener| listener.holds_other(key, md5));
-    if may_hold_other { admitted.require_current() } else { Ok(()) }
+    let may_have_other = was_notified || listener.is_some_and(|listener| listener.has_other(key, md5));
+    if may_have_other { admitted.require_current() } else { Ok(()) }
 }
 
 /// Returns the key that a client listens to, or `None` if no configuration can have this name. Libraries check no names

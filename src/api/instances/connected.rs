@@ -22,7 +22,7 @@ use super::keeper::{self, Contacts, Intent, Keeper, Origin, Port, Probe, Task};
 use super::meant::{Choice, Search, meant};
 use super::to_the_end::to_the_end;
 use super::{Request, check_key};
-use crate::api::{self, Admitted, App, age, kit, unrepeated};
+use crate::api::{self, Admitted, App, age, checks, unrepeated};
 use crate::cluster::{Holders, Inquiry, Quorum};
 use crate::error::{Error, Result};
 use crate::model::address::is_within;
@@ -78,8 +78,8 @@ pub(crate) struct Connected {
     app: Arc<App>,
     /// Keep this locked while you queue one of its commands, so that they take effect in the order of its decisions.
     keeper: Mutex<Keeper>,
-    /// The open connections whose registrations a hold has refused.
-    held: Mutex<HashSet<u64>>,
+    /// The open connections whose registrations were refused on the order of a kit.
+    refused: Mutex<HashSet<u64>>,
     waits: Waits,
     /// The permits to try the port of an orphan, and those for a held instance.
     attempts: (Semaphore, Semaphore),
@@ -95,7 +95,7 @@ impl Connected {
         Arc::new(Self {
             app,
             keeper: Mutex::new(keeper),
-            held: Mutex::default(),
+            refused: Mutex::default(),
             waits,
             attempts,
             interfaces: Interfaces::default(),
@@ -133,12 +133,12 @@ impl Connected {
 
     pub(crate) fn close(&self, connection: u64) {
         self.keeper.lock().close(connection, self.app.clock.now_ms());
-        self.held.lock().remove(&connection);
+        self.refused.lock().remove(&connection);
     }
 
-    /// Returns the connections whose registrations a hold has refused since the last call.
-    pub(crate) fn take_held(&self) -> HashSet<u64> {
-        std::mem::take(&mut self.held.lock())
+    /// Returns the connections whose registrations were refused on the order of a kit since the last call.
+    pub(crate) fn take_refused(&self) -> HashSet<u64> {
+        std::mem::take(&mut self.refused.lock())
     }
 
     /// Returns the instances that a connection holds.
@@ -155,8 +155,8 @@ impl Connected {
         (service, requests): (ServiceKey, impl ExactSizeIterator<Item = Request>),
         memory: Option<Charge>,
     ) -> Result<Done> {
-        if let Err(refusal) = kit::check_hold(&self.app) {
-            self.held.lock().insert(link.number);
+        if let Err(refusal) = checks::kit(&self.app) {
+            self.refused.lock().insert(link.number);
             return Err(refusal);
         }
         let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);

@@ -39,7 +39,7 @@ pub(crate) use origin::Origin;
 pub use orphans::search;
 use orphans::{Admission, Orphan};
 use silence::Silences;
-use standing::Doubt;
+use standing::Recheck;
 
 /// How often held instances get a heartbeat and are compared with their registrations, in ms.
 const ROUND_MS: u64 = 5_000;
@@ -183,7 +183,7 @@ pub struct Keeper {
     /// The connection, service and number of each [`Pending`] registration. The holds can't tell this, because an empty
     /// batch adds none.
     unsettled: BTreeSet<(u64, ServiceKey, u64)>,
-    doubts: BTreeMap<InstanceKey, Doubt>,
+    rechecks: BTreeMap<InstanceKey, Recheck>,
     /// Held instances whose ports have not accepted a connection yet.
     unopened: BTreeMap<InstanceKey, Retry>,
     orphans: HashMap<InstanceKey, Orphan>,
@@ -200,7 +200,7 @@ pub struct Keeper {
 impl Keeper {
     /// Creates the keeper of a node that has just restored `registry`.
     pub fn new(registry: Arc<Registry>, override_ms: u64, now_ms: u64) -> Self {
-        let (connections, holds, unsettled, doubts, unopened, orphans, contacts) = Default::default();
+        let (connections, holds, unsettled, rechecks, unopened, orphans, contacts) = Default::default();
         let (registrations, apart_ms, round_ms, tasks) = (0, 0, now_ms + ROUND_MS, vec![Task::Search]);
         Self {
             registry,
@@ -209,7 +209,7 @@ impl Keeper {
             holds,
             registrations,
             unsettled,
-            doubts,
+            rechecks,
             unopened,
             orphans,
             admission: Admission::new(now_ms),
@@ -284,7 +284,7 @@ impl Keeper {
         held.reserve_exact(instances.len());
         for (key, sent) in instances {
             self.orphans.remove(&key);
-            self.doubts.remove(&key);
+            self.rechecks.remove(&key);
             self.registry.held().add(key.clone(), &sent);
             held.push((number, key.clone()));
             let hold = Hold { connection, number, sent: Arc::new(sent), unanswered_ms: None };
@@ -374,7 +374,7 @@ impl Keeper {
             self.holds.shrink_to(fitting_capacity(self.holds.len(), self.holds.capacity()));
             self.orphans.shrink_to(fitting_capacity(self.orphans.len(), self.orphans.capacity()));
         }
-        self.resolve_doubts(now_ms, heard_ms);
+        self.resolve_rechecks(now_ms, heard_ms);
         self.probe_unopened(now_ms);
         self.watch_silences(now_ms, heard_ms);
         self.watch_orphans(now_ms);
@@ -403,7 +403,7 @@ impl Keeper {
         }
         match intent {
             Intent::Leave(seen) => {
-                let is_silent = !self.holds(&key) || self.doubts.contains_key(&key);
+                let is_silent = !self.holds(&key) || self.rechecks.contains_key(&key);
                 is_silent.then_some(Command::Bury(key, seen))
             }
             Intent::Bury(seen) => (!self.holds(&key)).then_some(Command::Bury(key, seen)),

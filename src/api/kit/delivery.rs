@@ -1,7 +1,7 @@
 //! Finds out whether clients have what this node has, so that a test doesn't check its application too early.
 //!
 //! A subscriber has a list when it has acknowledged the push, or has asked for the list over HTTP. A listener has a
-//! configuration when it has read it. Nothing forces a client to do so, which is why the owner only waits for a limited
+//! configuration when it has read it. Nothing forces a client to do so, which is why the kit only waits for a limited
 //! time, and goes on in any case.
 //!
 //! The Java library then calls the application, and listens with the new MD5 when that call has returned. So it has a
@@ -41,7 +41,7 @@ pub(crate) struct Scope {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Delivery {
     delivered: bool,
-    /// How long the owner should go on asking.
+    /// How long the kit should go on asking.
     limit_ms: u128,
 }
 

@@ -1,10 +1,10 @@
 //! Finds out whether clients have recovered from a fault by their own doing.
 //!
-//! The owner fetches the [ties](crate::model::tie) before a fault, and hands them back afterwards, because a killed node
+//! The kit fetches the [ties](crate::model::tie) before a fault, and hands them back afterwards, because a killed node
 //! can't keep them. In a cluster, it adds those that the other members have now.
 //!
 //! The registry can't tell who is back, since it also has what was restored or replicated. So heard ties come from
-//! open gRPC connections, and from a [`Roll`] of HTTP requests that only an owned node keeps. A *roll call* makes all
+//! open gRPC connections, and from a [`Roll`] of HTTP requests that only the node of a kit keeps. A *roll call* makes all
 //! clients unheard until their next message.
 //!
 //! An instance that was usable has to be usable again, unless an operator is the reason, because that is the test itself.
@@ -37,7 +37,7 @@ const OVERDUE_MS: u64 = 5_000;
 pub(crate) const NOTHING_AWAITED: &str = "no client had an instance, a subscription or a listener before the fault, so \
                                           this recovery proves nothing; wait for your application first";
 
-/// What an owned node has heard from its HTTP clients.
+/// What the node of a kit has heard from its HTTP clients.
 #[derive(Default)]
 pub(crate) struct Roll {
     /// Their ties, by subject and [client](Tie::client).
@@ -268,7 +268,11 @@ pub(crate) fn check(app: &App, awaited: Awaited) -> Result<BTreeSet<String>> {
     }
     connections(app).iter().for_each(|all| all.question_unheard());
     let faults = &app.state().faults;
-    let hint = if faults.now().serves() && !faults.holds() { "" } else { "; this node's fault lasts until `heal`" };
+    let hint = if faults.now().serves() && !faults.refuses_registrations() {
+        ""
+    } else {
+        "; this node's fault lasts until `heal`"
+    };
     Err(Error::Refused(format!("not back: {}{hint}", listed(missing.into_iter()))))
 }
 

@@ -13,7 +13,7 @@ pub(in crate::api) struct Disk {
 }
 
 impl Disk {
-    pub(super) fn owner(&self) -> &str {
+    pub(super) fn whose(&self) -> &str {
         self.member.as_deref().unwrap_or("this node")
     }
 }

@@ -59,8 +59,8 @@ pub(super) fn copy_accounts(source: &Reader<'_>, harvest: &mut Harvest) -> Resul
         let user = User { password_hash: hash.unwrap_or_default().to_owned(), created };
         harvest.add(&name, row(SettingKey::User(name.into()), Setting::User(user)));
     }
-    for (holding, number) in numbered(source, source.either("/v1/auth/roles", "/v3/auth/role/list"))? {
-        let (role, user) = (text(&holding, "role"), text(&holding, "username"));
+    for (grant, number) in numbered(source, source.either("/v1/auth/roles", "/v3/auth/role/list"))? {
+        let (role, user) = (text(&grant, "role"), text(&grant, "username"));
         let key = SettingKey::Role { role: role.into(), user: user.into() };
         harvest.add(&format_args!("{role} of {user}"), row(key, Setting::Role(number)));
     }

@@ -530,8 +530,8 @@ impl Core {
 /// checksum is cached until the service changes.
 pub(super) fn checksum(service: &Service) -> Arc<str> {
     service.list_checksum(|view| {
-        let held = view.instances();
-        let hosts: Vec<_> = held.iter().filter(|(slot, _)| slot.is_ephemeral()).map(host).collect();
+        let listed = view.instances();
+        let hosts: Vec<_> = listed.iter().filter(|(slot, _)| slot.is_ephemeral()).map(host).collect();
         list_checksum(&hosts).into()
     })
 }

@@ -226,17 +226,18 @@ async fn large_answers_are_read_and_unpacked() {
 #[tokio::test]
 async fn forwarded_requests_are_limited_for_each_member_and_in_total() {
     let peers = peers();
-    let mut held: Vec<ForwardPermit> = (0..MAX_FORWARDS).map(|_| peers.forward_permit("10.0.0.2:1").unwrap()).collect();
+    let mut permits: Vec<ForwardPermit> =
+        (0..MAX_FORWARDS).map(|_| peers.forward_permit("10.0.0.2:1").unwrap()).collect();
     assert!(peers.forward_permit("10.0.0.2:1").is_none());
     assert!(peers.forward_permit("10.0.0.3:1").is_some());
-    held.pop();
+    permits.pop();
     assert!(peers.forward_permit("10.0.0.2:1").is_some());
     for n in 0..MAX_ALL_FORWARDS / MAX_FORWARDS {
-        held.extend((0..MAX_FORWARDS).map_while(|_| peers.forward_permit(&format!("10.0.1.{n}:1"))));
+        permits.extend((0..MAX_FORWARDS).map_while(|_| peers.forward_permit(&format!("10.0.1.{n}:1"))));
     }
-    assert_eq!(held.len(), MAX_ALL_FORWARDS);
+    assert_eq!(permits.len(), MAX_ALL_FORWARDS);
     assert!(peers.forward_permit("10.0.0.9:1").is_none());
-    drop(held);
+    drop(permits);
     assert!(peers.forward_permit("10.0.0.9:1").is_some());
 }
 

@@ -31,7 +31,7 @@ fn removal(key: SettingKey) -> Row {
     Row::Setting(key, None)
 }
 
-fn holding(role: &str, user: &str) -> SettingKey {
+fn grant_key(role: &str, user: &str) -> SettingKey {
     SettingKey::Role { role: role.into(), user: user.into() }
 }
 
@@ -39,7 +39,7 @@ fn permission(role: &str, resource: &str, action: &str) -> SettingKey {
     SettingKey::Permission { role: role.into(), resource: resource.into(), action: action.into() }
 }
 
-fn is_held(settings: &Settings, role: &str) -> bool {
+fn is_granted(settings: &Settings, role: &str) -> bool {
     settings.roles().iter().any(|(known, _)| **known == *role)
 }
 
@@ -48,11 +48,11 @@ fn user_row(user: &str, hash: &PasswordHash, created: u64) -> Row {
 }
 
 fn first_admin(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<Resolved> {
-    if is_held(settings, ADMIN_ROLE) {
+    if is_granted(settings, ADMIN_ROLE) {
         return Ok(Resolved::nothing());
     }
     let number = settings.next_number();
-    Resolved::rows(vec![user_row(user, hash, number), put(holding(ADMIN_ROLE, user), Setting::Role(number + 1))])
+    Resolved::rows(vec![user_row(user, hash, number), put(grant_key(ADMIN_ROLE, user), Setting::Role(number + 1))])
 }
 
 fn add_user(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<Resolved> {
@@ -68,13 +68,13 @@ fn set_password(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<
 }
 
 fn delete_user(settings: &Settings, user: &str) -> Result<Resolved> {
-    let held: Vec<Arc<str>> =
-        settings.roles().into_iter().filter(|(_, holder)| **holder == *user).map(|(role, _)| role).collect();
+    let granted: Vec<Arc<str>> =
+        settings.roles().into_iter().filter(|(_, grantee)| **grantee == *user).map(|(role, _)| role).collect();
     if settings.is_permanent_admin(user) {
         return Err(Error::Input(format!("cannot delete admin: {user}")));
     }
     let mut changed = vec![removal(SettingKey::User(user.into()))];
-    for role in held {
+    for role in granted {
         changed.extend(revocations(settings, &role, Some(user)));
     }
     if settings.user(user).is_none() && changed.len() == 1 {
@@ -90,7 +90,7 @@ fn grant(settings: &Settings, role: &str, user: &str) -> Result<Resolved> {
     if role == ADMIN_ROLE {
         return Err(Error::Input(format!("role '{role}' is not permitted to create!")));
     }
-    let key = holding(role, user);
+    let key = grant_key(role, user);
     if settings.get(&key).is_some() {
         return Ok(Resolved::nothing());
     }
@@ -108,11 +108,11 @@ fn revoke(settings: &Settings, role: &str, user: Option<&str>) -> Result<Resolve
 /// Returns the rows that have to be written so that `user` loses `role`. If `user` is `None`, all users lose it. Each
 /// row deletes one entry. If nobody has the role afterwards, its permissions are deleted too.
 fn revocations(settings: &Settings, role: &str, user: Option<&str>) -> Vec<Row> {
-    let holders: Vec<Arc<str>> =
-        settings.roles().into_iter().filter(|(known, _)| **known == *role).map(|(_, holder)| holder).collect();
+    let grantees: Vec<Arc<str>> =
+        settings.roles().into_iter().filter(|(known, _)| **known == *role).map(|(_, grantee)| grantee).collect();
     let (losing, keeping): (Vec<_>, Vec<_>) =
-        holders.into_iter().partition(|holder| user.is_none_or(|user| **holder == *user));
-    let mut changed: Vec<Row> = losing.iter().map(|holder| removal(holding(role, holder))).collect();
+        grantees.into_iter().partition(|grantee| user.is_none_or(|user| **grantee == *user));
+    let mut changed: Vec<Row> = losing.iter().map(|grantee| removal(grant_key(role, grantee))).collect();
     if keeping.is_empty() {
         let all = settings.permissions().into_iter().filter(|(of, ..)| **of == *role);
         changed.extend(all.map(|(role, resource, action)| removal(permission(&role, &resource, &action))));
@@ -121,7 +121,7 @@ fn revocations(settings: &Settings, role: &str, user: Option<&str>) -> Vec<Row> 
 }
 
 fn permit(settings: &Settings, role: &str, resource: &str, action: &str) -> Result<Resolved> {
-    if !is_held(settings, role) {
+    if !is_granted(settings, role) {
         return Err(Error::Input(format!("role {role} not found!")));
     }
     let key = permission(role, resource, action);
@@ -147,7 +147,7 @@ mod tests {
         for (admins, user, is_allowed) in
             [("nacos LDAP_a", "LDAP_a", true), ("nacos LDAP_a", "nacos", false), ("LDAP_a", "LDAP_a", false)]
         {
-            let rows = admins.split(' ').map(|admin| (holding(ADMIN_ROLE, admin), Arc::new(Setting::Role(1))));
+            let rows = admins.split(' ').map(|admin| (grant_key(ADMIN_ROLE, admin), Arc::new(Setting::Role(1))));
             let settings = Settings::of(rows.collect::<Vec<_>>());
             assert_eq!(delete_user(&settings, user).is_ok(), is_allowed, "{user} of {admins}");
             assert_eq!(revoke(&settings, ADMIN_ROLE, Some(user)).is_ok(), is_allowed, "{user} of {admins}");

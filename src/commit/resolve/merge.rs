@@ -219,8 +219,8 @@ impl Merger<'_> {
             // A holder usually takes an expiry back at once. After a deregistration or a pause it waits for a sign of
             // life, because its connection may be a half-open one of a client that has left.
             Some(State::Registered) => {
-                let is_doubtful = || held.is_left(&fact.key) || self.registry.hearing().is_stale(heard_ms);
-                mine.is_listed() && theirs.version.is_expired() && is_doubtful()
+                let awaits_client = || held.is_left(&fact.key) || self.registry.hearing().is_stale(heard_ms);
+                mine.is_listed() && theirs.version.is_expired() && awaits_client()
             }
             Some(State::Hidden) | None => false,
         };

@@ -34,7 +34,7 @@ fn state_of(instance: &Instance) -> (u64, u32, Option<String>) {
     (instance.version.stamp.time_us, instance.version.mark, content)
 }
 
-fn owned((time_us, mark, content): State) -> (u64, u32, Option<String>) {
+fn as_known((time_us, mark, content): State) -> (u64, u32, Option<String>) {
     (time_us, mark, content.map(str::to_owned))
 }
 
@@ -126,7 +126,7 @@ fn the_newer_copy_wins_except_for_an_expiry_after_a_recent_beat() {
         let node = Node::running_for(runs_ms);
         node.merge(mine.map(|mine| fact("a", mine, heard)).into_iter().collect());
         let (rows, objections) = node.merge(vec![fact("a", theirs, age_ms)]);
-        assert_eq!(node.knows("a"), Some(owned(result)), "{case:?}");
+        assert_eq!(node.knows("a"), Some(as_known(result)), "{case:?}");
         assert_eq!(objections.len(), usize::from(objects), "{case:?}");
         assert_eq!(rows.is_empty(), mine == Some(result), "what is known is not stored again, {case:?}");
         assert_eq!(node.lists("a"), result.1 % 2 == 0 && result.2.is_some(), "{case:?}");

@@ -91,7 +91,7 @@ async fn stopping_does_not_wait_forever_for_the_disk() {
     world.start(1, &[1, NACOS]).await;
     let group = world.group(1);
     // Hold a lock, like a task that waits for a hanging disk.
-    let _held = group.inner.running.read().await;
+    let _guard = group.inner.running.read().await;
     let since = Instant::now();
     tokio::time::timeout(PATIENCE, group.stop()).await.unwrap();
     assert!(since.elapsed() < CLOSE_LIMIT + Duration::from_secs(2), "{:?}", since.elapsed());

@@ -98,7 +98,7 @@ async fn a_slow_change_knows_which_members_it_waits_for() {
     let leader = world.start_group(&ALL).await;
     world.cut(&[leader]);
     assert!(tokio::time::timeout(Duration::from_secs(1), world.run(leader, register(1))).await.is_err());
-    let holdup = world.group(leader).holdup();
-    assert!(holdup.starts_with("no majority"), "{holdup}");
-    assert_eq!(ALL.map(|node| holdup.contains(&address(node))), ALL.map(|node| node != leader));
+    let cause_of_delay = world.group(leader).cause_of_delay();
+    assert!(cause_of_delay.starts_with("no majority"), "{cause_of_delay}");
+    assert_eq!(ALL.map(|node| cause_of_delay.contains(&address(node))), ALL.map(|node| node != leader));
 }

@@ -226,7 +226,7 @@ impl World {
             disk.registry = registry.clone();
             group = Consensus::start(options, apply, registry, members.clone(), wire).await.unwrap();
             committer = Some((commit, thread));
-        } else if !members.is_alone() || !Log::holds_nothing(disk.raft_log.as_ref().unwrap().content()).unwrap() {
+        } else if !members.is_alone() || !Log::is_blank(disk.raft_log.as_ref().unwrap().content()).unwrap() {
             let (raft_log, apply, registry) = (disk.raft_log.take().unwrap(), Arc::new(direct), disk.registry.clone());
             group = Consensus::start_on(raft_log, Arc::default(), options, apply, registry, members.clone(), wire)
                 .await
@@ -455,9 +455,9 @@ impl World {
         self.until(&what, |world| nodes.iter().all(|node| world.ports(*node) == ports)).await;
     }
 
-    pub(super) async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
+    pub(super) async fn until(&self, what: &str, is_true: impl Fn(&Self) -> bool) {
         let since = Instant::now();
-        while !holds(self) {
+        while !is_true(self) {
             self.report();
             assert!(since.elapsed() < LIMIT, "waited in vain until {what}: {}", self.describe());
             tokio::time::sleep(Duration::from_millis(200)).await;

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::{header, key, reader, wait};
 use crate::api::App;
-use crate::api::configurations::listen::{self, Held, Listening};
+use crate::api::configurations::listen::{self, Cached, Listening};
 use crate::api::configurations::may;
 use crate::api::survey::{self, Question, Replies, Survey};
 use crate::auth::access::Action;
@@ -38,18 +38,19 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 /// Handles `POST /v1/cs/configs/listener`: answers with the keys whose texts differ from those that the client has. If
 /// there are none, the answer waits for a change, and is empty when the client's time is over.
 pub fn listen(call: &Call<'_>) -> Result<Step> {
-    let held = held(call)?;
+    let cached = cached(call)?;
     let asked = header(call, TIMEOUT).map(waiting_time).transpose()?;
     let may_wait = header(call, NO_WAITING) != Some("true");
     let names = [header(call, APPLICATION).unwrap_or_default(), call.agent_text()];
     let listener = listen::open(call.app, call.peer, reader(call), names);
     wait(call, |app, by| async move {
-        let changed = listen::poll(&app, &by.admitted, &listener, &held)?;
+        let changed = listen::poll(&app, &by.admitted, &listener, &cached)?;
         Ok(match asked {
             None => Step::Answer(in_header(&changed)),
             Some(time) if may_wait && changed.is_empty() => {
-                let later =
-                    async move { listen::wait(&app, &by.admitted, &listener, &held).await.map(|keys| in_body(&keys)) };
+                let later = async move {
+                    listen::wait(&app, &by.admitted, &listener, &cached).await.map(|keys| in_body(&keys))
+                };
                 Step::Hold(time, Box::pin(later), in_body(&[]))
             }
             Some(_) => Step::Answer(in_body(&changed)),
@@ -57,17 +58,17 @@ pub fn listen(call: &Call<'_>) -> Result<Step> {
     })
 }
 
-fn held(call: &Call<'_>) -> Result<Vec<Held>> {
+fn cached(call: &Call<'_>) -> Result<Vec<Cached>> {
     let list = call.params.raw("Listening-Configs").filter(|list| !list.trim().is_empty());
     // Nacos decodes the list a second time, and some clients rely on that.
     let list = percent_decode_str(list.ok_or_else(malformed_listener)?).decode_utf8_lossy();
-    let mut held = Vec::new();
+    let mut cached = Vec::new();
     for (before, entry) in configuration::listened(&list).enumerate() {
         let [tenant, group, data_id, md5] = entry?;
         listen::check_count(before + 1)?;
-        held.extend(listen::watch(tenant, group.trim(), data_id.trim()).map(|watch| (watch, md5.to_owned())));
+        cached.extend(listen::watch(tenant, group.trim(), data_id.trim()).map(|watch| (watch, md5.to_owned())));
     }
-    Ok(held)
+    Ok(cached)
 }
 
 fn waiting_time(asked: &str) -> Result<Duration> {

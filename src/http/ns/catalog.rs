@@ -46,10 +46,10 @@ pub fn instances(call: &Call<'_>) -> Result<Step> {
     slots.retain(|slot| **slot.cluster() == *cluster);
     slots.sort_unstable_by(|a, b| (a.is_ephemeral(), a.ip(), a.port()).cmp(&(b.is_ephemeral(), b.ip(), b.port())));
     let all = with_further_entries(slots.iter().map(|slot| (slot.clone(), slot.instance())).collect());
-    let held = all.get(cut(page_no.into(), page_size.into(), all.len())?).unwrap_or_default();
-    check_hosts(0, &named.name, held.iter().map(host))?;
+    let shown = all.get(cut(page_no.into(), page_size.into(), all.len())?).unwrap_or_default();
+    check_hosts(0, &named.name, shown.iter().map(host))?;
     let listed =
-        held.iter().map(|one| Listed { host: host(one), last_beat_ms: last_beat_ms(call.app, &service, &one.0) });
+        shown.iter().map(|one| Listed { host: host(one), last_beat_ms: last_beat_ms(call.app, &service, &one.0) });
     Step::json(shape::instances(&named.name, listed, all.len()))
 }
 

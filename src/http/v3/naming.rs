@@ -39,7 +39,7 @@ pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
     let (count, page) = (selected.len(), selected.page(indexes(place)));
     if flag(call, "withInstances")? != Some(true) {
         let summaries = page.iter().map(|service| catalog::summary(service)).collect();
-        return Ok(Step::Answer(Reply::printed(&ListPage::holding(summaries, count, place))?));
+        return Ok(Step::Answer(Reply::printed(&ListPage::of_items(summaries, count, place))?));
     }
     Ok(Step::Blocking(Box::new(move || {
         let views: Vec<_> = page.iter().map(|service| service.view()).collect();
@@ -48,7 +48,7 @@ pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
             let hosts = instances.iter().map(|one| HostJson::of(host(one), &service.key().name));
             v2::service::describe(Api::V3, service, view).with_hosts(hosts)
         });
-        Ok(Step::Answer(Reply::printed(&ListPage::holding(details.collect(), count, place))?))
+        Ok(Step::Answer(Reply::printed(&ListPage::of_items(details.collect(), count, place))?))
     })))
 }
 

@@ -20,7 +20,7 @@ const ROWS_AT_ONCE: usize = 512;
 const MAX_CACHED: usize = 4_096;
 
 /// Whether `error` says that another program has locked the file.
-pub(in crate::journal) fn is_held(error: &rusqlite::Error) -> bool {
+pub(in crate::journal) fn is_blocked(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy)
 }
 
@@ -145,7 +145,7 @@ impl Database {
     }
 
     /// Writes all transactions to the database. If other programs read it for longer than `patience`, the error
-    /// [`is_held`]. Nothing is lost then, but new readers have to wait for the next commit or [`release`](Self::release).
+    /// [`is_blocked`]. Nothing is lost then, but new readers have to wait for the next commit or [`release`](Self::release).
     pub(in crate::journal) fn commit(&mut self, patience: Duration) -> Result<()> {
         self.check_place()?;
         // The changed pages don't fit a file that somebody has overwritten since they were read.

@@ -1,23 +1,23 @@
 //! Decides when the journal commits, and when a line in its backlog is enough.
 //!
-//! A few changes after a quiet time are committed at once, and further ones when they have ceased. Steady changes
+//! A few changes after an idle time are committed at once, and further ones when they have ceased. Steady changes
 //! share a commit for minutes, because it writes about 30 kB for each service that they have touched. While another
 //! program reads the database, the backlog just grows.
 
 use std::time::{Duration, Instant};
 
 use super::{Fault, TICK, Writer};
-use crate::journal::database::{READER_WAIT, is_held};
+use crate::journal::database::{READER_WAIT, is_blocked};
 
 /// Changes have ceased if none has come for this time.
-const QUIET: Duration = Duration::from_secs(10);
-/// After a quiet time, this many commits need no pause.
+const IDLE: Duration = Duration::from_secs(10);
+/// After an idle time, this many commits need no pause.
 const BURST: u32 = 4;
 /// A backlog of this many bytes is worth a commit. Its changed pages have to fit into SQLite's `cache_spill`, because
 /// a transaction that spills locks other programs out.
 const WORTH_BYTES: u64 = 256 << 10;
 /// The journal gives up its file if a reader holds up more bytes than this, or than this part of its size limit.
-const MAX_HELD: (u64, u64) = (32 << 20, 8);
+const MAX_BLOCKED: (u64, u64) = (32 << 20, 8);
 /// A commit waits this long for other programs.
 const PATIENCE: Duration = Duration::from_millis(50);
 /// The shortest and the longest pause before it is tried again. Unlocking the file in between writes to the disk.
@@ -50,7 +50,7 @@ impl Pace {
         Self { pause, latest: (0, now), full_at: now, retry: None }
     }
 
-    pub(super) fn is_held(&self) -> bool {
+    pub(super) fn is_blocked(&self) -> bool {
         self.retry.is_some()
     }
 
@@ -63,7 +63,7 @@ impl Pace {
         if is_due {
             self.full_at = self.full_at.max(now) + self.pause;
         }
-        is_due || now >= self.latest.1 + QUIET
+        is_due || now >= self.latest.1 + IDLE
     }
 }
 
@@ -74,7 +74,7 @@ impl Writer {
             return;
         }
         let now = Instant::now();
-        let most_bytes = MAX_HELD.0.min(self.limit_bytes() / MAX_HELD.1);
+        let most_bytes = MAX_BLOCKED.0.min(self.limit_bytes() / MAX_BLOCKED.1);
         let bytes = self.database.backlog.bytes;
         let is_small = bytes < WORTH_BYTES.min(most_bytes / 2);
         let is_last_try = haste == Haste::Last || bytes > most_bytes;
@@ -87,7 +87,7 @@ impl Writer {
                     || self.pace.take_turn(self.database.marks.transactions, now)
             }
         };
-        if !is_due && (self.database.append_backlog() || self.pace.is_held()) {
+        if !is_due && (self.database.append_backlog() || self.pace.is_blocked()) {
             return;
         }
         match self.database.commit(if is_last_try { READER_WAIT } else { PATIENCE }) {
@@ -98,7 +98,7 @@ impl Writer {
                     self.pace.full_at = now + self.pace.pause * BURST;
                 }
             }
-            Err(error) if is_held(&error) && bytes <= most_bytes => {
+            Err(error) if is_blocked(&error) && bytes <= most_bytes => {
                 let since = self.pace.retry.map_or(now, |(since, _)| since);
                 let mut pause = TICK;
                 // A large backlog keeps new readers out, because overlapping ones could hold it up for ever.

@@ -1,6 +1,6 @@
 //! Decides when the journal erases something, and tells of all erasures.
 //!
-//! Only the settings and later entries shrink the journal. The disk just stops its growth: the journal *holds* the size
+//! Only the settings and later entries shrink the journal. The disk just stops its growth: the journal keeps the size
 //! that it has reached, and beyond that new entries displace about as much as they take. The node's entries about itself
 //! have a reserve.
 
@@ -52,7 +52,7 @@ pub(super) struct Upkeep {
     /// The number of the transaction after which the database was last measured, its sizes, and whether it had lists.
     measured: Option<(u64, (u64, u64), bool)>,
     /// The largest size of the data in bytes for which the disk has had room.
-    held_bytes: u64,
+    reached_bytes: u64,
     /// What the disk has allowed at the previous check, and so for the entries since.
     allowed_bytes: u64,
     next_age_check: Instant,
@@ -71,7 +71,7 @@ impl Upkeep {
             next_size_check: now,
             unchecked_bytes: 0,
             measured: None,
-            held_bytes: database.size().map_or(0, |(used, _)| used),
+            reached_bytes: database.size().map_or(0, |(used, _)| used),
             allowed_bytes: 0,
             next_age_check: now,
             counted: now,
@@ -113,7 +113,7 @@ impl Writer {
 
     pub(super) fn limit_bytes(&self) -> u64 {
         let (of_setting, of_disk) = self.limits();
-        of_setting.min(of_disk.max(self.upkeep.held_bytes))
+        of_setting.min(of_disk.max(self.upkeep.reached_bytes))
     }
 
     /// Returns about how many bytes the next transaction may write.
@@ -194,11 +194,11 @@ impl Writer {
         }
         let (upkeep, allowed) = (&mut self.upkeep, goal(of_disk).saturating_sub(damaged));
         let was_allowed = std::mem::replace(&mut upkeep.allowed_bytes, allowed).max(allowed);
-        upkeep.held_bytes = upkeep.held_bytes.max(used.min(was_allowed));
+        upkeep.reached_bytes = upkeep.reached_bytes.max(used.min(was_allowed));
         if used <= allowed {
             self.database.own_bytes = 0;
         }
-        let surplus = used.saturating_sub(upkeep.held_bytes + self.database.own_bytes.min(RESERVE_BYTES));
+        let surplus = used.saturating_sub(upkeep.reached_bytes + self.database.own_bytes.min(RESERVE_BYTES));
         let is_by_setting = used + damaged > goal(of_setting);
         if is_by_setting || surplus > (used / SHORTAGE_STEP.0).max(SHORTAGE_STEP.1) {
             self.give_way(if is_by_setting { used / SETTING_PART } else { surplus }, is_by_setting, damaged)?;
@@ -219,7 +219,7 @@ impl Writer {
             setting = format!("the limit of {MEMORY_BYTES} bytes for a journal in memory");
         }
         if damaged > 0 && self.file_dir().is_some_and(|dir| DataDir::at(dir).remove(JOURNAL_DAMAGED).is_ok()) {
-            self.upkeep.held_bytes += damaged;
+            self.upkeep.reached_bytes += damaged;
             self.tell(describe::erasure(
                 date_ms(),
                 "journal",

@@ -19,15 +19,15 @@ const HANDLE: OFlags = cfg_select! {
     _ => OFlags::NONBLOCK,
 };
 
-pub(super) fn take(owner: Account, dir: &Path, with_folder: bool) -> io::Result<()> {
+pub(super) fn take(account: Account, dir: &Path, with_folder: bool) -> io::Result<()> {
     let folder = open(dir, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
     if with_folder {
-        take_one(owner, &folder)?;
+        take_one(account, &folder)?;
     }
-    take_entries(owner, &folder)
+    take_entries(account, &folder)
 }
 
-fn take_entries(owner: Account, folder: &OwnedFd) -> io::Result<()> {
+fn take_entries(account: Account, folder: &OwnedFd) -> io::Result<()> {
     for entry in Dir::read_from(folder)? {
         let entry = entry?;
         let name = entry.file_name();
@@ -44,22 +44,22 @@ fn take_entries(owner: Account, folder: &OwnedFd) -> io::Result<()> {
         };
         if FileType::from_raw_mode(fstat(&file)?.st_mode) == FileType::Directory {
             let inner = openat(&file, c".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-            take_one(owner, &inner)?;
-            take_entries(owner, &inner)?;
+            take_one(account, &inner)?;
+            take_entries(account, &inner)?;
         } else {
-            take_one(owner, &file)?;
+            take_one(account, &file)?;
         }
     }
     Ok(())
 }
 
-fn take_one(owner: Account, file: &OwnedFd) -> io::Result<()> {
+fn take_one(account: Account, file: &OwnedFd) -> io::Result<()> {
     let found = fstat(file)?;
-    let is_own = (found.st_uid, found.st_gid) == (owner.user, owner.group);
+    let is_own = (found.st_uid, found.st_gid) == (account.user, account.group);
     // A file with a second name may belong to another folder.
     let is_shared = found.st_nlink > 1 && FileType::from_raw_mode(found.st_mode) != FileType::Directory;
     if !is_own && !is_shared {
-        let (user, group) = (Some(Uid::from_raw(owner.user)), Some(Gid::from_raw(owner.group)));
+        let (user, group) = (Some(Uid::from_raw(account.user)), Some(Gid::from_raw(account.group)));
         #[cfg(target_os = "linux")]
         rustix::fs::chownat(file, c"", user, group, rustix::fs::AtFlags::EMPTY_PATH)?;
         #[cfg(not(target_os = "linux"))]

@@ -29,7 +29,7 @@ pub(crate) enum Finding {
 
 /// Whether the client has a name.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Held {
+enum Known {
     No,
     /// The client has brought the name along, and this node has not found it yet.
     Claimed,
@@ -41,7 +41,7 @@ enum Held {
 /// One pattern of one client.
 pub(super) struct Watch {
     share: Share,
-    names: BTreeMap<Name, Held>,
+    names: BTreeMap<Name, Known>,
     /// Those of `names` that have to be looked at.
     due: BTreeSet<Name>,
     /// Whether the client waits for the notice that it has all its first names.
@@ -69,17 +69,17 @@ impl Watch {
 
     /// Notes the names that the client says it has. A search has to follow.
     pub(super) fn claim(&mut self, mut claimed: BTreeSet<Name>, is_initializing: bool) {
-        for (name, held) in &mut self.names {
-            match (*held, claimed.remove(name)) {
-                (Held::No, true) | (Held::Yes | Held::Claimed, false) => *held = Held::Maybe,
+        for (name, known) in &mut self.names {
+            match (*known, claimed.remove(name)) {
+                (Known::No, true) | (Known::Yes | Known::Claimed, false) => *known = Known::Maybe,
                 _ => {}
             }
         }
         // Once this node has all names that the client has brought along, further ones can only be from this node.
-        let held = if self.has_all_claims { Held::Maybe } else { Held::Claimed };
+        let known = if self.has_all_claims { Known::Maybe } else { Known::Claimed };
         let wanted = self.names.len() + claimed.len();
         for name in claimed {
-            self.make_due(name, held);
+            self.make_due(name, known);
         }
         self.has_all_claims = self.names.len() == wanted;
         self.is_initializing |= is_initializing;
@@ -102,11 +102,11 @@ impl Watch {
 
     /// Notes that a name may have appeared or gone.
     pub(super) fn note(&mut self, name: Name) {
-        self.make_due(name, Held::No);
+        self.make_due(name, Known::No);
     }
 
-    /// `held` only counts if the name is new.
-    fn make_due(&mut self, name: Name, held: Held) {
+    /// `known` only counts if the name is new.
+    fn make_due(&mut self, name: Name, known: Known) {
         if !self.names.contains_key(&name) {
             if self.names.len() >= MAX_NAMES || !self.share.grow(NAME_BYTES + name.bytes()) {
                 // Names that the client may no longer read can make room.
@@ -115,7 +115,7 @@ impl Watch {
                 }
                 return;
             }
-            self.names.insert(name.clone(), held);
+            self.names.insert(name.clone(), known);
         }
         self.due.insert(name);
     }
@@ -141,19 +141,19 @@ impl Watch {
         let (mut notices, mut first) = (Vec::new(), Vec::new());
         for _ in 0..ROUND_NAMES {
             let Some(name) = self.due.pop_first() else { break };
-            let Some(held) = self.names.get_mut(&name) else { continue };
-            match (find(&name, self.is_initializing), *held) {
-                (Finding::Exists, Held::Yes | Held::Claimed) => *held = Held::Yes,
-                (Finding::Exists, Held::No | Held::Maybe) => {
-                    *held = Held::Maybe;
+            let Some(known) = self.names.get_mut(&name) else { continue };
+            match (find(&name, self.is_initializing), *known) {
+                (Finding::Exists, Known::Yes | Known::Claimed) => *known = Known::Yes,
+                (Finding::Exists, Known::No | Known::Maybe) => {
+                    *known = Known::Maybe;
                     if self.is_initializing { first.push(name) } else { notices.push(Notice::Added(name)) }
                 }
-                (_, Held::No) => self.forget(&name),
+                (_, Known::No) => self.forget(&name),
                 // Such a name is only kept for the day when the right returns, so it makes room for readable ones.
                 (Finding::Forbidden, _) if self.is_cut => self.forget(&name),
-                (Finding::Withheld | Finding::Forbidden, _) | (Finding::SeemsMissing, Held::Claimed) => {}
+                (Finding::Withheld | Finding::Forbidden, _) | (Finding::SeemsMissing, Known::Claimed) => {}
                 (Finding::Missing | Finding::SeemsMissing, _) => {
-                    *held = Held::Maybe;
+                    *known = Known::Maybe;
                     notices.push(Notice::Removed(name));
                 }
             }
@@ -170,9 +170,9 @@ impl Watch {
     /// Notes that the client has carried out a notice.
     pub(super) fn answered(&mut self, notice: &Notice) {
         for name in notice.names() {
-            let Some(held) = self.names.get_mut(name) else { continue };
-            *held = if matches!(notice, Notice::Removed(_)) { Held::No } else { Held::Yes };
-            if *held == Held::No && !self.due.contains(name) {
+            let Some(known) = self.names.get_mut(name) else { continue };
+            *known = if matches!(notice, Notice::Removed(_)) { Known::No } else { Known::Yes };
+            if *known == Known::No && !self.due.contains(name) {
                 self.forget(name);
             }
         }
@@ -181,6 +181,6 @@ impl Watch {
 
     /// Notes that the client may have missed a notice.
     pub(super) fn lost(&mut self, notice: &Notice) {
-        notice.names().iter().for_each(|name| self.make_due(name.clone(), Held::Maybe));
+        notice.names().iter().for_each(|name| self.make_due(name.clone(), Known::Maybe));
     }
 }

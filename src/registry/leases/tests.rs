@@ -35,11 +35,11 @@ fn silent_from_ms(registry: &Registry) -> u64 {
 }
 
 #[test]
-fn pulses_renew_claim_and_quieten() {
+fn pulses_renew_claim_and_replace_reports() {
     let new = || Working(Some(Vec::new()));
     let old = || Working(None);
     let sharing = || Working(Some(vec![digest::of_key(&key())]));
-    // The pulses, from when on the silence counts, the claimants, and whether the member is quiet.
+    // The pulses, from when on the silence counts, the claimants, and whether all peers count pulses.
     let cases = [
         (vec![], 1, vec![], false),
         (vec![(NAMED, new()), (OTHER, new())], 1_000, vec![NAMED], true),
@@ -59,10 +59,10 @@ fn pulses_renew_claim_and_quieten() {
         (vec![(OTHER, sharing()), (OTHER, new())], 1, vec![], true),
         (vec![(OTHER, sharing()), (OTHER, Detour)], 1, vec![], true),
     ];
-    for (pulses, from_ms, claimants, is_quiet) in cases {
+    for (pulses, from_ms, claimants, are_pulses_counted) in cases {
         let registry = member(&pulses);
-        let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.is_quiet());
-        assert_eq!(found, (from_ms, claimants, is_quiet), "{pulses:?}");
+        let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.are_pulses_counted());
+        assert_eq!(found, (from_ms, claimants, are_pulses_counted), "{pulses:?}");
     }
 }
 

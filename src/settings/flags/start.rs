@@ -31,7 +31,7 @@ pub struct StartFlags {
 }
 
 impl StartFlags {
-    /// Adds the port and the address of an owned node to `flags`, unless a setting names others.
+    /// Adds the port and the address of an `--owned` node to `flags`, unless a setting names others.
     pub fn complete(&self, flags: Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Flags> {
         if !self.owned {
             return Ok(flags);

@@ -16,7 +16,7 @@ use crate::model::account::KEY_FILE;
 pub(super) struct Kind {
     pub(super) name: &'static Name,
     /// Whether the fence keeps the file open, and puts it back if the folder is emptied. The other files are written
-    /// anew by their owners, or are not needed.
+    /// anew by their modules, or are not needed.
     pub(super) is_put_back: bool,
     /// Whether this name shows that a folder holds a store. The fence looks for it when the folder has been replaced.
     pub(super) marks_store: bool,
@@ -37,9 +37,9 @@ pub(crate) enum Size {
 
 /// Makes a constant for the name in each row, and the table of all rows.
 macro_rules! table {
-    ($($constant:ident = $name:expr, $owner:literal, $is_put_back:literal, $marks_store:literal, $size:ident;)*) => {
+    ($($constant:ident = $name:expr, $module:literal, $is_put_back:literal, $marks_store:literal, $size:ident;)*) => {
         $(
-            #[doc = concat!("This belongs to `", $owner, "`.")]
+            #[doc = concat!("This belongs to `", $module, "`.")]
             pub(crate) const $constant: &Name = &Name(Cow::Borrowed($name));
         )*
         pub(super) const TABLE: &[Kind] =
@@ -55,7 +55,7 @@ macro_rules! raft {
 }
 
 table! {
-    //                    name                      owner                         put back  marks  size
+    //                    name                      module                        put back  marks  size
     GENERATION          = "store-NNNNNN",           "store::wal",                 false,    true,  Data;
     CURRENT             = "CURRENT",                "store::wal",                 false,    true,  Other;
     TAIL                = "tail",                   "store::wal",                 false,    true,  Other;

@@ -18,7 +18,7 @@ pub(in crate::store) struct Lock(Option<LockedFile>);
 
 /// Whether a process has locked the data folder `dir`.
 pub(crate) fn is_locked(dir: &Path) -> bool {
-    Lock::is_held(dir)
+    Lock::is_taken(dir)
 }
 
 impl Lock {
@@ -31,13 +31,13 @@ impl Lock {
     pub(in crate::store) fn try_take(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join(LOCK);
         let Some(mut file) = LockedFile::take(&path).map_err(|error| unusable(dir, &error))? else {
-            let mut holder = String::new();
+            let mut process = String::new();
             // The process ID is only used in the error message, so a failure to read it doesn't matter.
-            let _ = File::open(&path).and_then(|file| file.take(20).read_to_string(&mut holder));
-            let holder = holder.trim();
-            let holder = if holder.is_empty() { String::new() } else { format!(" (process {holder})") };
+            let _ = File::open(&path).and_then(|file| file.take(20).read_to_string(&mut process));
+            let process = process.trim();
+            let process = if process.is_empty() { String::new() } else { format!(" (process {process})") };
             return Err(StoreError::Other(format!(
-                "the data folder {} is in use by another process{holder}",
+                "the data folder {} is in use by another process{process}",
                 dir.display()
             )));
         };
@@ -52,7 +52,7 @@ impl Lock {
     }
 
     /// Whether a process has locked the folder `dir`. This check changes nothing.
-    pub(in crate::store) fn is_held(dir: &Path) -> bool {
+    pub(in crate::store) fn is_taken(dir: &Path) -> bool {
         locks::is_locked(&dir.join(LOCK))
     }
 

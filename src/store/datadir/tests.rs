@@ -50,7 +50,7 @@ fn no_method_touches_a_folder_that_has_taken_the_place_of_the_own() {
     let home = tempfile::tempdir().unwrap();
     let dir = DataDir::at(&home.path().join("data"));
     let store = open_store(dir.path());
-    let held = dir.hold();
+    let fence_guard = dir.keep_fence();
     drop(store);
     fs::rename(dir.path(), home.path().join("own")).unwrap();
     for kind in TABLE {
@@ -73,7 +73,7 @@ fn no_method_touches_a_folder_that_has_taken_the_place_of_the_own() {
         assert_eq!(fs::read(dir.path().join(name)).unwrap(), b"theirs");
         fs::remove_dir_all(dir.path()).unwrap();
     }
-    drop(held);
+    drop(fence_guard);
     dir.create_if_missing().unwrap();
 }
 

@@ -75,7 +75,7 @@ fn read_where(job: &Job<'_>, wanted: fn(&Row) -> bool) -> Result<StoreContent> {
             "the upgrade of {dir} is not finished; the next start of the node finishes it"
         )));
     }
-    let is_in_use = Lock::is_held(&job.dir);
+    let is_in_use = Lock::is_taken(&job.dir);
     let mut left = if is_in_use { TRIES } else { 1 };
     loop {
         left -= 1;

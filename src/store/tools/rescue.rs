@@ -112,7 +112,7 @@ fn log_bytes(data: &Path, like: &Path) -> u64 {
 pub(super) fn remove_unused(scratch: &Path) {
     for entry in fs::read_dir(scratch).into_iter().flatten().flatten() {
         let (path, is_copy) = (entry.path(), entry.file_name().to_string_lossy().starts_with(COPY));
-        if is_copy && path.extension().is_some_and(|extension| extension == UNUSED) && !Lock::is_held(&path) {
+        if is_copy && path.extension().is_some_and(|extension| extension == UNUSED) && !Lock::is_taken(&path) {
             // Its writer may be about to rename it, and only one of two renames succeeds. The copy may also belong to
             // another user.
             let taken = scratch.join(format!("{COPY}{}.{UNUSED}", fastrand::u64(FIRST_ID..)));
@@ -209,7 +209,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
     // The marker must be on disk before anything is removed.
     sync_folder(dir)?;
     logs(copy).try_for_each(|log| read_back(&DataDir::at(&copy.join(log)), &DataDir::at(&copy.join(log))))?;
-    let owner = Owner::of(dir);
+    let file_owner = Owner::of(dir);
     for folder in logs(copy).map(|log| DataDir::at(&dir.join(log))) {
         for first in generations(&folder)? {
             (job.progress)("removing the old files", 0, None);
@@ -222,7 +222,7 @@ fn finish(job: &Job<'_>, copy: &Path, id: u64) -> io::Result<u64> {
         copy_log(job, &from, &to, &if log.is_empty() { marker.clone() } else { to.path().join(CURRENT) })?;
         read_back(&to, &from)?;
     }
-    owner.map_or(Ok(()), |owner| owner.take_files()).map_err(io::Error::other)?;
+    file_owner.map_or(Ok(()), |file_owner| file_owner.take_files()).map_err(io::Error::other)?;
     (job.progress)("finishing", 0, None);
     names::rename(&marker, &dir.join(CURRENT))?;
     sync_folder(dir)?;

@@ -94,9 +94,9 @@ impl Wal {
             && let Some(engine) = self.engine.take()
         {
             // After a failed write, earlier data may be missing on the disk too. Another sync shows whether they are
-            // there. If the sync fails, `mark_doubtful` makes the store write all its data again.
+            // there. If the sync fails, `distrust_older` makes the store write all its data again.
             if engine.sync().is_err() || !engine.is_in_place() {
-                self.mark_doubtful();
+                self.distrust_older();
             }
             // Windows may not remove a generation that is open.
             drop(engine);

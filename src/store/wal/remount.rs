@@ -24,7 +24,7 @@ impl Wal {
             (Ok(()), Some(path)) => Err(fence::vanished(&path).into()),
             (Err(error), _) => Err(error.into()),
         };
-        self.mark_doubtful();
+        self.distrust_older();
         self.close_on_error(place)
     }
 

@@ -90,9 +90,9 @@ impl<'t> Tokens<'t> {
     pub(super) fn peek(&mut self) -> Checked<(usize, Token<'t>)> {
         loop {
             self.expire_candidates()?;
-            let is_held = self.candidates.front().is_some_and(|first| first.number == self.taken);
+            let is_undecided = self.candidates.front().is_some_and(|first| first.number == self.taken);
             match self.queue.front() {
-                Some(next) if !is_held => return Ok(*next),
+                Some(next) if !is_undecided => return Ok(*next),
                 _ => self.read()?,
             }
         }

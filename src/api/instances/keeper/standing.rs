@@ -1,8 +1,8 @@
 //! Keeps the registry equal to what the open connections have registered.
 //!
 //! A connection may look open although its client has moved on and has changed or deregistered its instance elsewhere.
-//! So a difference is only a *doubt* at first. The client is asked for a sign of life, and its registration is put back
-//! when it has given one. A client with a [slow rhythm](Rhythm::Slow) is not asked, so the doubt lasts until its next
+//! So a difference only begins a *recheck*. The client is asked for a sign of life, and its registration is put back
+//! when it has given one. A client with a [slow rhythm](Rhythm::Slow) is not asked, so the recheck lasts until its next
 //! message or the end of its connection.
 //!
 //! A peer that couldn't ask this node may have ended a held instance. The merge refuses that end, so the instance stays
@@ -23,7 +23,7 @@ use crate::registry::{Arrival, Lookup};
 
 /// A deregistration takes effect if the other connections that hold the instance were asked, and stay silent for this
 /// many ms.
-const DOUBT_MS: u64 = 6_000;
+const RECHECK_MS: u64 = 6_000;
 /// The longest pause between two attempts to connect to a port that has never been open, in ms.
 const LONGEST_PAUSE_MS: u64 = 30_000;
 /// A tick begins at most this many of those attempts. Thousands of closed ports would otherwise take a whole core.
@@ -31,7 +31,7 @@ const MAX_PROBES: usize = 64;
 
 /// The wait for a sign of life from the clients that hold an instance.
 #[derive(Clone, Copy)]
-pub(super) struct Doubt {
+pub(super) struct Recheck {
     since_ms: u64,
     /// If another connection has deregistered the instance, this is a stamp that no registration before that exceeds.
     left: Option<Stamp>,
@@ -69,7 +69,7 @@ impl Keeper {
         for key in keys {
             let left = self.registry.fact(key).map(|known| known.version.stamp).max(stamp);
             self.registry.held().set_left(key, true);
-            self.doubt(key, Doubt { since_ms: now_ms, left });
+            self.recheck(key, Recheck { since_ms: now_ms, left });
         }
     }
 
@@ -128,15 +128,15 @@ impl Keeper {
 
     /// Compares a held instance with its registration.
     pub(super) fn review(&mut self, key: &InstanceKey, now_ms: u64) {
-        if !self.doubts.contains_key(key) && !matches!(self.finding(key, now_ms), Finding::Right) {
-            self.doubt(key, Doubt { since_ms: now_ms, left: None });
+        if !self.rechecks.contains_key(key) && !matches!(self.finding(key, now_ms), Finding::Right) {
+            self.recheck(key, Recheck { since_ms: now_ms, left: None });
         }
     }
 
-    fn doubt(&mut self, key: &InstanceKey, doubt: Doubt) {
+    fn recheck(&mut self, key: &InstanceKey, recheck: Recheck) {
         let asked = self.holds.get(key).into_iter().flatten().filter(|hold| hold.is_asked(&self.connections));
         self.tasks.extend(asked.map(|hold| Task::Question(hold.connection)));
-        self.doubts.insert(key.clone(), doubt);
+        self.rechecks.insert(key.clone(), recheck);
     }
 
     /// Returns the latest registration of an instance, unless one of its holders has an unsettled registration for the
@@ -187,11 +187,11 @@ impl Keeper {
         Some(Command::PutBack(key.clone(), (**self.standing(key)?).clone(), seen))
     }
 
-    /// Begins the doubts about instances that were removed here, or that a peer has ended.
-    fn begin_doubts(&mut self, now_ms: u64) {
+    /// Begins the rechecks of instances that were removed here, or that a peer has ended.
+    fn begin_rechecks(&mut self, now_ms: u64) {
         for key in self.registry.held().take_refused() {
-            let left = self.doubts.get(&key).and_then(|doubt| doubt.left);
-            self.doubt(&key, Doubt { since_ms: now_ms, left });
+            let left = self.rechecks.get(&key).and_then(|recheck| recheck.left);
+            self.recheck(&key, Recheck { since_ms: now_ms, left });
         }
         let mut lost = Vec::from_iter(self.registry.held().take_lost());
         // An operator's removal is not put back, and must not cancel a deregistration that waits.
@@ -200,45 +200,46 @@ impl Keeper {
         for key in lost {
             // Only a sign of life after the removal counts.
             if self.registry.find(&key).is_none() {
-                self.doubts.remove(&key);
+                self.rechecks.remove(&key);
             }
             self.review(&key, now_ms);
         }
     }
 
-    pub(super) fn resolve_doubts(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
-        self.begin_doubts(now_ms);
-        for (key, mut doubt) in std::mem::take(&mut self.doubts) {
+    pub(super) fn resolve_rechecks(&mut self, now_ms: u64, heard_ms: &dyn Fn(u64) -> u64) {
+        self.begin_rechecks(now_ms);
+        for (key, mut recheck) in std::mem::take(&mut self.rechecks) {
             let mut holds = self.holds.get(&key).into_iter().flatten();
-            let (is_held, is_heard) = (self.holds(&key), holds.any(|hold| heard_ms(hold.connection) >= doubt.since_ms));
+            let (is_held, is_heard) =
+                (self.holds(&key), holds.any(|hold| heard_ms(hold.connection) >= recheck.since_ms));
             let mut command = None;
             if is_heard {
                 self.registry.held().set_left(&key, false);
                 if !matches!(self.finding(&key, now_ms), Finding::Right) {
                     for hold in self.holds.get_mut(&key).into_iter().flatten() {
-                        let owes = hold.is_asked(&self.connections) && heard_ms(hold.connection) < doubt.since_ms;
-                        hold.unanswered_ms = owes.then_some(doubt.since_ms);
+                        let owes = hold.is_asked(&self.connections) && heard_ms(hold.connection) < recheck.since_ms;
+                        hold.unanswered_ms = owes.then_some(recheck.since_ms);
                     }
                 }
                 match self.finding(&key, now_ms) {
                     Finding::Right => {}
                     Finding::Wrong(seen) => command = self.put_back(&key, seen),
                     Finding::Foreign(seen) => self.tasks.push(Task::Ask(key, Intent::TakeOver(seen))),
-                    Finding::Beating => drop(self.doubts.insert(key, Doubt { left: None, ..doubt })),
+                    Finding::Beating => drop(self.rechecks.insert(key, Recheck { left: None, ..recheck })),
                 }
             } else {
                 let are_asked = self.holds.get(&key).into_iter().flatten().all(|hold| hold.is_asked(&self.connections));
-                let is_over = !is_held || (are_asked && now_ms >= doubt.since_ms + DOUBT_MS);
+                let is_over = !is_held || (are_asked && now_ms >= recheck.since_ms + RECHECK_MS);
                 // A registration after the deregistration is that of a new process, and stays.
                 let current = |left: Stamp| {
                     let known =
                         self.registry.fact(&key).filter(|known| known.version.stamp <= left || known.removed)?;
                     Some(known.version.stamp.min(left))
                 };
-                if let Some(seen) = doubt.left.take_if(|_| is_over).and_then(current) {
+                if let Some(seen) = recheck.left.take_if(|_| is_over).and_then(current) {
                     self.tasks.push(Task::Ask(key.clone(), Intent::Leave(seen)));
                 }
-                self.doubts.extend(is_held.then_some((key, doubt)));
+                self.rechecks.extend(is_held.then_some((key, recheck)));
             }
             self.tasks.extend(command.map(|command| Task::Run(command.into())));
         }
@@ -260,11 +261,11 @@ impl Keeper {
             return retry.pause(now_ms, LONGEST_PAUSE_MS);
         }
         self.unopened.remove(&key);
-        let was_right = !self.doubts.contains_key(&key) && matches!(self.finding(&key, now_ms), Finding::Right);
+        let was_right = !self.rechecks.contains_key(&key) && matches!(self.finding(&key, now_ms), Finding::Right);
         for hold in self.holds.get_mut(&key).into_iter().flatten() {
             hold.amend(|parts| parts.client.is_reachable = true);
         }
-        // If nothing else differs or is in doubt, the open port is sign of life enough.
+        // If nothing else differs or is being rechecked, the open port is sign of life enough.
         if was_right && let Finding::Wrong(seen) = self.finding(&key, now_ms) {
             self.tasks.extend(self.put_back(&key, seen).map(|command| Task::Run(command.into())));
         } else {
@@ -278,7 +279,7 @@ impl Hold {
         connections.get(&self.connection).map(|open| open.rhythm).unwrap_or_default()
     }
 
-    /// Whether a doubt makes the node ask this client for a sign of life. Only then does its silence count against it.
+    /// Whether a recheck makes the node ask this client for a sign of life. Only then does its silence count against it.
     fn is_asked(&self, connections: &HashMap<u64, Connection>) -> bool {
         self.rhythm(connections) == Rhythm::Quick
     }

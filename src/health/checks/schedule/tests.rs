@@ -128,11 +128,11 @@ fn every_result_moves_the_pause_of_the_cluster() {
 #[test]
 fn a_running_check_is_not_started_twice_and_makes_the_pause_longer() {
     let mut world = World::with_ports(&[1]);
-    let (first, held) = world.next_run(8_000).unwrap();
-    assert_eq!(held.len(), 1);
+    let (first, running) = world.next_run(8_000).unwrap();
+    assert_eq!(running.len(), 1);
     assert!(world.next_run(60_000).is_none(), "started twice");
     assert!(first < 8_000);
-    assert!(world.finish(held, CheckResult::FailNow) == [(key("public", 1), false)]);
+    assert!(world.finish(running, CheckResult::FailNow) == [(key("public", 1), false)]);
     assert_eq!(world.next_run(6_000).unwrap().1.len(), 1);
     let rt = world.schedule.clusters.values().next().unwrap().rt_ms;
     assert_eq!(rt, 5_000.0, "2 * rt for each run that found it running");
@@ -182,10 +182,10 @@ fn results_are_counted_from_zero_for_a_new_instance() {
     for _ in 0..2 {
         assert_eq!(world.round(OK), []);
     }
-    let held = world.next_run(8_000).unwrap().1;
+    let running = world.next_run(8_000).unwrap().1;
     world.apply(Row::Instance(key("public", 1), None));
     world.put(&key("public", 1), sick);
-    assert_eq!(world.finish(held, OK), [(key("public", 2), true)], "what is gone is not judged");
+    assert_eq!(world.finish(running, OK), [(key("public", 2), true)], "what is gone is not judged");
     for reported in [vec![], vec![], vec![(key("public", 1), true)]] {
         let jobs = world.next_run(8_000).unwrap().1;
         assert_eq!(jobs.len(), 2);

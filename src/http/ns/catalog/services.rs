@@ -91,13 +91,13 @@ pub(in crate::http) fn in_full(page: &[Arc<Service>], is_like_2: bool) -> Result
             out.push(b',');
         }
         let view = service.view();
-        let held = view.instances();
-        check_hosts(out.len(), &service.key().name, held.iter().map(host))?;
+        let listed = view.instances();
+        check_hosts(out.len(), &service.key().name, listed.iter().map(host))?;
         // The instances are sorted by cluster, so a binary search finds those of one cluster.
         let of = |name: &str| {
-            let start = held.partition_point(|(slot, _)| **slot.cluster() < *name);
-            let end = held.partition_point(|(slot, _)| **slot.cluster() <= *name);
-            held.get(start..end).unwrap_or_default().iter().map(host)
+            let start = listed.partition_point(|(slot, _)| **slot.cluster() < *name);
+            let end = listed.partition_point(|(slot, _)| **slot.cluster() <= *name);
+            listed.get(start..end).unwrap_or_default().iter().map(host)
         };
         let clusters = view.clusters.iter().map(|(name, _)| (&**name, of(name)));
         let clusters = clusters.filter(|(_, hosts)| !is_like_2 || hosts.len() > 0);

@@ -143,13 +143,13 @@ impl FullLoad {
     pub(super) fn remark(&self) -> String {
         let ratios = self.rows.iter().chain(&self.controls).map(|row| row.ratio);
         let widest = ratios.map(|ratio| ratio.high - ratio.estimate).fold(f64::NAN, f64::max);
-        let held = self.controls.iter().filter(|row| (row.ratio.low..=row.ratio.high).contains(&1.0)).count();
+        let covering = self.controls.iter().filter(|row| (row.ratio.low..=row.ratio.high).contains(&1.0)).count();
         let end = match self.is_sharp {
             _ if widest.is_nan() => return "The run at full load was too short for confidence intervals.".into(),
             true => format!("every interval was within ±{GOAL} after {:.0} s", self.took_s),
             false => format!("the time ran out after {:.0} s, with intervals of up to ±{widest:.3}", self.took_s),
         };
-        format!("At full load, {end}. {held} of {} controls (off against off) include 1.", self.controls.len())
+        format!("At full load, {end}. {covering} of {} controls (off against off) include 1.", self.controls.len())
     }
 
     pub(super) fn section(&self) -> Section {

@@ -65,7 +65,7 @@ mod tests {
         let mut rng = fastrand::Rng::with_seed(1);
         // The noise of each slice, the chance of a stall, and the strength of slow spells that only hit one side.
         for (noise, stalls, spells) in [(0.3, 0.0, 0.0), (0.6, 0.0, 0.0), (0.3, 0.05, 0.0), (0.2, 0.0, 0.3)] {
-            let (truth, mut held) = (0.7 * (1.0 - stalls), 0.0);
+            let (truth, mut covering) = (0.7 * (1.0 - stalls), 0.0);
             for _ in 0..1_000 {
                 let (mut own, mut base, mut spell) = (Vec::new(), Vec::new(), 0.0);
                 // A run ends as a real one does, which favours intervals that are narrow by chance.
@@ -76,9 +76,9 @@ mod tests {
                     base.push((2.0 + machine) * (1.0 + noise * second));
                 }
                 let Interval { low, high, .. } = Interval::of(&own, &base);
-                held += f64::from((low..=high).contains(&truth));
+                covering += f64::from((low..=high).contains(&truth));
             }
-            assert!((CONFIDENCE..1.0).contains(&(held / 1e3)), "{held} with {noise}, {stalls}, {spells}");
+            assert!((CONFIDENCE..1.0).contains(&(covering / 1e3)), "{covering} with {noise}, {stalls}, {spells}");
         }
     }
 }

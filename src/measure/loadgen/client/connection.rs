@@ -62,16 +62,16 @@ impl Connection {
         self.answer(exchanged.unwrap_or(Err(Fault::Timeout)))
     }
 
-    /// Sends a request that the server may hold back for up to `hold`, and reads the answer. Each line of the
+    /// Sends a request that the server may delay for up to `max_wait`, and reads the answer. Each line of the
     /// additional `headers` ends in CRLF. The request is never repeated, so the caller notices every lost connection.
     pub(in crate::measure::loadgen) async fn long_poll(
         &mut self,
         request: &Request,
         headers: &str,
-        hold: Duration,
+        max_wait: Duration,
     ) -> Result<Answer<'_>, Fault> {
         self.session.write(request, headers, &mut self.request);
-        let exchanged = tokio::time::timeout(self.timeout + hold, self.try_exchange()).await;
+        let exchanged = tokio::time::timeout(self.timeout + max_wait, self.try_exchange()).await;
         self.answer(exchanged.unwrap_or(Err(Fault::Timeout)))
     }
 

@@ -17,11 +17,11 @@ use crate::measure::loadgen::generator::engine::Failure;
 use crate::os::task::erased;
 
 const PATH: &str = "/v1/cs/configs";
-/// How long the server may hold a long poll back.
-const HOLD: Duration = Duration::from_secs(30);
-const HOLD_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\n";
+/// How long the server may delay a long poll.
+const POLL_WAIT: Duration = Duration::from_secs(30);
+const WAITING_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\n";
 /// With these headers, the server answers a long poll at once.
-const NO_HOLD_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n";
+const AT_ONCE_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n";
 /// A gRPC client that has not been notified for this time asks whether its text is still the current one.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(180);
 /// The error code of gRPC for a configuration that doesn't exist.
@@ -134,7 +134,7 @@ impl ConfigClient {
     /// Begins to listen to a configuration. Returns at once whether the server's text has another MD5 than `md5`.
     pub(super) async fn differs(&mut self, key: u32, md5: &str) -> Result<bool, Failure> {
         match &mut self.transport {
-            Transport::Http(http) => http.poll(&self.catalog, key, md5, NO_HOLD_HEADERS).await,
+            Transport::Http(http) => http.poll(&self.catalog, key, md5, AT_ONCE_HEADERS).await,
             Transport::Grpc(grpc) => {
                 let contexts = [named(&self.catalog, key, [("md5", md5.into())])];
                 let request = json!({"listen": true, "configListenContexts": contexts});
@@ -148,7 +148,7 @@ impl ConfigClient {
     /// if there was none for a long time.
     pub(super) async fn notified(&mut self, key: u32, md5: &str) -> Result<Option<Instant>, Failure> {
         match &mut self.transport {
-            Transport::Http(http) => Ok(http.poll(&self.catalog, key, md5, HOLD_HEADERS).await?.then(Instant::now)),
+            Transport::Http(http) => Ok(http.poll(&self.catalog, key, md5, WAITING_HEADERS).await?.then(Instant::now)),
             Transport::Grpc(grpc) => grpc.notified().await,
         }
     }
@@ -195,7 +195,7 @@ impl Http {
         }
         body += &format!("Listening-Configs={}%01", encoded(&entry));
         let request = Request { method: "POST", target: format!("{PATH}/listener"), body };
-        match self.connection.long_poll(&request, headers, HOLD).await? {
+        match self.connection.long_poll(&request, headers, POLL_WAIT).await? {
             Answer { status: 200, body } => Ok(!body.trim_ascii().is_empty()),
             answer => Err(answer.into()),
         }

@@ -120,12 +120,12 @@ fn the_new_files_have_the_owner_and_the_mode_of_the_old_ones() {
     rights::set_mode(&data.join("tail"), 0o640).unwrap();
     // Only root can give a file away. The folder stays with root, like a mounted volume.
     let _ = chown(data.join("lock"), Some(4711), Some(4712));
-    let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
-    let (of_folder, of_node) = (owner(&data), owner(&data.join("lock")));
+    let file_owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
+    let (of_folder, of_node) = (file_owner(&data), file_owner(&data.join("lock")));
     run(&job(&data), &home.path().join("scratch")).unwrap();
     for (name, mode) in [("tail", 0o640), ("store-000001", 0o750), ("store-000001/db", 0o640)] {
         let path = data.join(name);
-        assert_eq!((fs::metadata(&path).unwrap().mode() & 0o777, owner(&path)), (mode, of_node), "{name}");
+        assert_eq!((fs::metadata(&path).unwrap().mode() & 0o777, file_owner(&path)), (mode, of_node), "{name}");
     }
-    assert_eq!(owner(&data), of_folder);
+    assert_eq!(file_owner(&data), of_folder);
 }
