@@ -10,7 +10,7 @@
 //! serves many commands. When a batch is on disk, the committer applies its rows to the registry and reports the
 //! changes to the listeners: health checks, pushes and peers. Then it answers the callers.
 //!
-//! Two rules always hold:
+//! Two rules always apply:
 //!
 //! - A change becomes visible only after it has been stored. The exceptions are observations, for example that an
 //!   instance has expired: they take effect even if the disk fails.

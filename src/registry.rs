@@ -1,7 +1,7 @@
 //! Keeps all services, instances and settings of this node in memory, and answers queries about them. Together they are
 //! called the registry.
 //!
-//! A registry holds namespaces, a [`Namespace`] holds services, and a [`Service`] holds instances. Each instance has a
+//! A registry has namespaces, a [`Namespace`] has services, and a [`Service`] has instances. Each instance has a
 //! [`Slot`] of its own, which also notes the last heartbeat. Beside them the registry keeps the settings that operators
 //! have made ([`Settings`]), the clients that want to hear of changes ([`Subscriptions`]), and the instances that were
 //! removed lately ([`Unlisted`]).
@@ -16,7 +16,7 @@
 //! requests ── queries ───┘
 //! ```
 //!
-//! These rules always hold:
+//! These rules always apply:
 //! - Only one thread applies rows (the committer). Any number of threads read at the same time.
 //! - The registry does no I/O, reads no clock and never awaits. Callers pass the current time as an argument.
 //! - Applying a row costs the same however many instances the service has.
@@ -103,12 +103,19 @@ pub(crate) fn fitting_capacity(len: usize, capacity: usize) -> usize {
 /// Everything that is registered on this node, and the settings that operators have made.
 #[derive(Default)]
 pub struct Registry {
+    /// The namespaces that have a service, by their ids. All services and listed instances are below them.
     namespaces: RwLock<BTreeMap<Arc<str>, Arc<Namespace>>>,
+    /// What operators have set for the whole cluster: switches, names of namespaces, users, roles and permissions.
     settings: Settings,
+    /// The clients that want a UDP message when a service changes, as they are stored on disk.
     subscriptions: Subscriptions,
+    /// The texts that clients publish and read, with their history.
     configurations: Configurations,
+    /// Ephemeral instances that were removed or that expired during the last day.
     unlisted: Unlisted,
+    /// Finds an instance whose client has written its host in another form than a request does.
     spellings: Spellings,
+    /// The instances that open connections to this node have registered.
     held: Held,
     /// Whether all members have reported that they can read rows with [`Layers`](crate::model::parts::Layers).
     are_layers_known: AtomicBool,
@@ -120,12 +127,15 @@ pub struct Registry {
     instances: AtomicUsize,
     /// Number of services and clusters that have settings of their own. These settings are stored on disk.
     settings_rows: AtomicUsize,
-    /// See [`Registry::raise_ref_floor`].
+    /// The earliest `lastRefTime` that a list may show, in Unix ms. See [`Registry::raise_ref_floor`].
     ref_floor_ms: AtomicU64,
     /// When this process began to serve clients. [`Registry::resume`] corrects it after a suspension.
     began_ms: AtomicU64,
+    /// The times in which this node could not hear its clients. Silence doesn't count then.
     hearing: Hearing,
+    /// What the pulses of the peers say about the instances of their connected clients.
     leases: Leases,
+    /// The addresses of a single node's instances on other machines, which it notes for its next start.
     machines: machines::Machines,
 }
 
@@ -156,8 +166,7 @@ impl Registry {
         self.ref_floor_ms.load(Ordering::Relaxed)
     }
 
-    /// The settings that operators have made: switches (settings for the whole cluster), names of namespaces, users,
-    /// roles and permissions.
+    /// What operators have set for the whole cluster.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -167,7 +176,6 @@ impl Registry {
         &self.subscriptions
     }
 
-    /// The texts that clients publish and read.
     pub(crate) fn configurations(&self) -> &Configurations {
         &self.configurations
     }
@@ -177,7 +185,6 @@ impl Registry {
         &self.unlisted
     }
 
-    /// The instances that open connections to this node have registered.
     pub(crate) fn held(&self) -> &Held {
         &self.held
     }
@@ -383,7 +390,6 @@ impl Registry {
         self.hearing.begin(now_ms);
     }
 
-    /// The times in which this node could not hear its clients.
     pub(crate) fn hearing(&self) -> &Hearing {
         &self.hearing
     }

@@ -166,7 +166,7 @@ enum WriteLevel {
     /// loses it, the next start doesn't notice that.
     Flushed,
     /// The same, and the file of the batch is known to be still in the data folder.
-    Recorded,
+    FlushedInPlace,
     /// The batch is on disk, so it survives a power cut. The number of the batch is also in the file `tail`. If a
     /// damaged disk loses the batch later, the next start sees that this number is missing.
     Synced,
@@ -324,7 +324,7 @@ impl Store {
                 return Ok(());
             }
             Durability::Interval => WriteLevel::Flushed,
-            Durability::Written | Durability::Off => WriteLevel::Recorded,
+            Durability::Written | Durability::Off => WriteLevel::FlushedInPlace,
             Durability::Synced => WriteLevel::Synced,
         };
         disk.write(level, &self.stats).inspect_err(|_| {
@@ -445,7 +445,7 @@ impl Store {
 
 impl Disk {
     fn has_unsynced(&self) -> bool {
-        self.pending.rows() > 0 || self.log.has_unrecorded_batches()
+        self.pending.rows() > 0 || self.log.has_unsynced()
     }
 
     fn add_pending<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
@@ -472,9 +472,9 @@ impl Disk {
         }
         match level {
             WriteLevel::Flushed => self.log.flush()?,
-            WriteLevel::Recorded => self.log.record(false)?,
+            WriteLevel::FlushedInPlace => self.log.flush_in_place()?,
             WriteLevel::Synced => {
-                self.log.record(true)?;
+                self.log.sync()?;
                 stats.count_sync(started.elapsed());
             }
         }
@@ -512,13 +512,13 @@ impl Disk {
         let mut moved_aside = Vec::new();
         if self.log.needs_copy() {
             let copied = self.copy_all(rows)?;
-            self.log.record(true)?;
+            self.log.sync()?;
             let copy = self.log.written_generation();
             copy.verify()?;
             moved_aside = self.log.drop_older(copy.first(), self.wall_now_ms)?;
             self.totals = copied;
         } else {
-            self.log.record(true)?;
+            self.log.sync()?;
         }
         self.pending.clear();
         Ok(moved_aside.into_iter().next())

@@ -196,7 +196,7 @@ impl RaftLog {
     /// Syncs the updates that the durability mode has left unsynced. This fails like a write.
     pub(crate) fn sync(&mut self) -> Result<(), StoreError> {
         let log = self.disk.as_mut().map(|disk| &mut disk.log);
-        log.filter(|log| log.is_writable() && log.has_unsynced()).map_or(Ok(()), |log| log.record(true))
+        log.filter(|log| log.is_writable() && log.has_unsynced()).map_or(Ok(()), |log| log.sync())
     }
 
     /// Whether the Raft data of this node are stored on disk and not only in memory.
@@ -338,13 +338,13 @@ impl Disk {
             self.older.iter_mut().filter(|file| file.end <= to).for_each(|file| file.end = file.end.min(from));
             let unneeded = self.older.iter().take_while(|file| content.entries.range(..file.end).next().is_none());
             if let Some((last, file)) = unneeded.enumerate().last() {
-                self.log.record(true)?;
+                self.log.sync()?;
                 self.log.drop_older(file.next_batch, 0)?;
                 self.older.drain(..=last);
             }
         }
         if self.newest_bytes > ROLL_BYTES.max(self.older.iter().map(|file| file.bytes).sum::<u64>() / 4) {
-            self.log.record(true)?;
+            self.log.sync()?;
             self.roll(content)?;
         }
         Ok(())
@@ -373,9 +373,11 @@ impl Disk {
         self.newest_bytes += (bytes.len() + BATCH_BYTES) as u64;
         // Records are synced in every mode, because a member that forgets its vote could vote twice in one election.
         let is_synced = self.is_synced || has_records || self.synced_at.elapsed() >= SYNC_INTERVAL;
-        self.log.record(is_synced)?;
         if is_synced {
+            self.log.sync()?;
             self.synced_at = Instant::now();
+        } else {
+            self.log.flush_in_place()?;
         }
         if has_records {
             // These data may contain this member's vote in a Raft election. So also sync the file `tail`, which holds
@@ -396,7 +398,7 @@ impl Disk {
             self.log.append([&*batch?])?;
         }
         // The copy replaces the file that holds the vote, so it is synced in every mode too.
-        self.log.record(true)?;
+        self.log.sync()?;
         let copy = self.log.written_generation();
         copy.verify()?;
         // `drop_older` would use the time in its second argument only to rename damaged files. There are none here, so

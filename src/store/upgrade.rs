@@ -173,7 +173,7 @@ fn write_store(dir: &Path, raft_log: Option<&OldRaftLog>, progress: &dyn Fn(Prog
     {
         codec::push(&mut batch, &Row::Setting(SettingKey::RaftPosition, position))?;
     }
-    let written = log.append([batch.as_slice()]).and_then(|()| log.record(true));
+    let written = log.append([batch.as_slice()]).and_then(|()| log.sync());
     written.and_then(|()| log.written_generation().verify()).map_err(|why| failed(dir, why))?;
     log.note_alive(expected_rows.unwrap_or(rows), rows, found.checkpoint.unwrap_or_default().alive_ms, true);
     log.sync_tail();

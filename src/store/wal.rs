@@ -1,5 +1,5 @@
 //! The write-ahead log keeps numbered batches on disk. A batch is a run of bytes, and the log doesn't know what the
-//! bytes mean. There are two such logs, each in a folder of its own: one holds the rows of the registry, the other one
+//! bytes mean. There are two such logs, each in a folder of its own: one has the rows of the registry, the other one
 //! belongs to Raft.
 //!
 //! The log consists of *generations*. A generation is one sled database, and its folder is named after the number of
@@ -12,8 +12,8 @@
 //!  ^ CURRENT                                          ^ tail
 //! ```
 //!
-//! The file `CURRENT` names the first generation of the log, and the file `tail` holds the number of the last
-//! synced batch and a list of the generations. Two rules decide which batches count after a crash:
+//! The file `CURRENT` names the first generation of the log. The file `tail` has a list of the generations and a
+//! *checkpoint*, with the number of the last synced batch. Two rules decide which batches count after a crash:
 //!
 //! 1. **A batch counts only in the generation where its number belongs.** A refused batch may have reached the disk
 //!    nevertheless. The next generation reuses its number, which makes the leftover invalid. Until then the tail says
@@ -75,27 +75,38 @@ enum OlderGenerations {
 }
 
 /// An open log. After an error it refuses all batches until [`begin_generation`](Self::begin_generation) succeeds.
+///
+/// Six batch numbers say how far the log has come. The upper four keep this order:
+///
+/// ```text
+///  .. 58 .. 103 .. 110 .. 117 .. 120 .. 124
+///     |     |      |      |      |      `- next: the number for the next batch; those before it are in sled's buffer
+///     |     |      |      |      `- last: flushed up to here, so these batches survive a kill
+///     |     |      |      `- checkpoint.batch: synced up to here, so they survive a power cut; the tail has this number
+///     |     |      `- synced_tail: the tail is synced up to here, so even after a power cut their loss is noticed
+///     |     `- first: the generation that is being written begins here
+///     `- checkpoint.cut: the log went on here after its start or its last failure; older files count only below it
+/// ```
 #[derive(Debug)]
 pub(super) struct Wal {
     folder: DataDir,
     /// The generation that is being written. It is `None` until one has begun, and after a failure.
     engine: Option<Engine>,
-    /// The number of the first batch in that generation.
     first: u64,
-    /// The number that the next batch will get.
     next: u64,
-    /// Number of the last batch that is certain to have reached the operating system.
     last: u64,
+    synced_tail: u64,
     /// The format level with which new records are marked. It never falls.
     level: Level,
     older: OlderGenerations,
+    /// It is `None` until a generation begins, and when somebody has removed the file.
     tail: Option<Arc<Tail>>,
+    /// What the tail gets with its next write.
     checkpoint: Checkpoint,
     /// The generations that have batches, or are about to get the first one.
     list: GenerationList,
     /// The checkpoint that [`note_alive`](Self::note_alive) has written last.
     noted: Checkpoint,
-    synced_tail: u64,
     fence: Arc<Fence>,
     /// The size of all generations when [`make_way`](Self::make_way) last read them.
     examined_bytes: u64,
@@ -111,41 +122,36 @@ impl Wal {
     /// another version of nacre wrote it. The files are left unchanged.
     pub(super) fn open(dir: &Path, read_all: impl FnOnce(&DataDir) -> Result<WalReport>) -> Result<(Self, WalReport)> {
         let folder = DataDir::at(dir);
-        folder.create().map_err(StoreError::into_setup)?;
-        let lock = Lock::take(dir)?;
-        let fence = Fence::take(&folder).map_err(|error| unusable(dir, &error).into_setup())?;
+        let (lock, fence) = take_folder(&folder)?;
         let found = read_all(&folder)?;
         draft::remove_abandoned(&folder);
-        if found.created || !found.damage.is_empty() {
-            end_series(&folder);
-        }
-        let checkpoint = found.checkpoint.unwrap_or_default();
-        let last = found.last.max(checkpoint.batch);
-        let older = if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged };
-        let mut list = found.list.beginning_at(found.list.begin.max(1));
-        list.checksums.retain(|first, _| *first <= last);
-        // A generation that the stored list lacks counts as foreign once the tail has its batches. So such a list must not
-        // count until it is written anew.
-        let covers_all = |stored: GenerationList| list.checksums.keys().all(|first| stored.has(*first));
-        let has_list = checkpoint.has_list && Tail::read_list(&folder.tail()).is_none_or(covers_all);
-        let log = Self {
+        disown_fuller_backups(&folder, &found);
+        Ok((Self::go_on_after(&found, folder, lock, fence), found))
+    }
+
+    /// Creates the log whose next batch follows those that were `found`. A lost batch doesn't give up its number.
+    fn go_on_after(found: &WalReport, folder: DataDir, lock: Lock, fence: Arc<Fence>) -> Self {
+        let stored = found.checkpoint.unwrap_or_default();
+        let last = found.last.max(stored.batch);
+        let list = found.list_up_to(last);
+        let has_list = stored.has_list && found.stored_list_covers(&list);
+        Self {
             folder,
             engine: None,
             first: last + 1,
             next: last + 1,
             last,
+            synced_tail: last,
             level: found.level.max(format::BASE),
-            older,
+            older: if found.lost.is_empty() { OlderGenerations::Sound } else { OlderGenerations::Damaged },
             tail: None,
-            checkpoint: Checkpoint { batch: last, cut: last + 1, has_list, ..checkpoint },
+            checkpoint: Checkpoint { batch: last, cut: last + 1, has_list, ..stored },
             list,
             noted: Checkpoint::default(),
-            synced_tail: last,
             fence,
             examined_bytes: 0,
             lock,
-        };
-        Ok((log, found))
+        }
     }
 
     /// Makes the log accept batches, after a start or a failure. This fails while another store is in the folder, or
@@ -154,15 +160,11 @@ impl Wal {
         self.close_generation();
         self.claim_folder()?;
         self.sync_older()?;
-        // A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
-        // the damage can be stored.
-        if last_checkpoint(self.folder.path()).is_some() {
-            self.open_tail()?;
-        }
+        self.open_sound_tail()?;
         self.check_space()?;
         // A generation leaves the list before it is removed, because a kill in between would look like damage.
         self.store_list()?;
-        self.remove_stale_generations().map_err(|error| self.unwritable("a generation", &error))?;
+        self.remove_leftovers().map_err(|error| self.unwritable("a generation", &error))?;
         let engine = self.fence.create(self.next, Engine::create)??;
         engine.insert_marker()?;
         self.complete_folder()?;
@@ -187,7 +189,8 @@ impl Wal {
             self.lock.release();
             self.lock = Lock::try_take(self.folder.path())?;
         }
-        if self.tail.take_if(|tail| !tail.is_at(&self.folder.tail())).is_some() {
+        if self.tail.as_ref().is_some_and(|tail| !tail.is_at(&self.folder.tail())) {
+            self.tail = None;
             self.checkpoint.has_list = false;
             self.distrust_older();
         }
@@ -203,6 +206,12 @@ impl Wal {
             }
         }
         Ok(())
+    }
+
+    /// A sound tail needs no space, and has to get the time even if no generation can begin. A damaged one stays until
+    /// the damage can be stored.
+    fn open_sound_tail(&mut self) -> Result<(), StoreError> {
+        if last_checkpoint(self.folder.path()).is_some() { self.open_tail() } else { Ok(()) }
     }
 
     fn check_space(&self) -> Result<(), StoreError> {
@@ -242,14 +251,15 @@ impl Wal {
     /// Clears away the generations that the list lacks, because they would hide batches or need the name of a new one.
     /// An interrupted start or compaction leaves some that hold nothing of value. The others are renamed, so that people
     /// can recover their data.
-    fn remove_stale_generations(&self) -> std::io::Result<()> {
-        let is_stale = |first: &u64| *first >= self.list.begin && !self.list.has(*first);
-        for stale in self.folder.generations().unwrap_or_default().into_iter().filter(is_stale) {
-            let reader = Reader::scan(&[self.folder.source(stale)], 0);
-            if reader.is_ok_and(|mut reader| reader.last() == 0 || (stale == self.next && reader.last() == stale)) {
-                self.fence.remove(stale)?;
+    fn remove_leftovers(&self) -> std::io::Result<()> {
+        let is_leftover = |first: &u64| *first >= self.list.begin && !self.list.has(*first);
+        for leftover in self.folder.generations().unwrap_or_default().into_iter().filter(is_leftover) {
+            let reader = Reader::scan(&[self.folder.source(leftover)], 0);
+            if reader.is_ok_and(|mut reader| reader.last() == 0 || (leftover == self.next && reader.last() == leftover))
+            {
+                self.fence.remove(leftover)?;
             } else {
-                let aside = self.fence.move_aside(stale, self.checkpoint.alive_ms)?;
+                let aside = self.fence.move_aside(leftover, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
                 tracing::error!(
                     target: targets::WAL,
@@ -392,9 +402,18 @@ impl Wal {
     }
 }
 
-/// Disowns the backups so far, because they may have data that the log lacks.
-fn end_series(folder: &DataDir) {
-    if let Err(error) = folder.remove(BACKUP_SERIES)
+/// Creates the folder if it is missing, locks it against other processes, and puts up its fence.
+fn take_folder(folder: &DataDir) -> Result<(Lock, Arc<Fence>)> {
+    folder.create().map_err(StoreError::into_setup)?;
+    let lock = Lock::take(folder.path())?;
+    let fence = Fence::take(folder).map_err(|error| unusable(folder.path(), &error).into_setup())?;
+    Ok((lock, fence))
+}
+
+/// Ends the series of backups if the log is new or damaged. They may have data that it lacks, so no rotation may take them.
+fn disown_fuller_backups(folder: &DataDir, found: &WalReport) {
+    if (found.created || !found.damage.is_empty())
+        && let Err(error) = folder.remove(BACKUP_SERIES)
         && error.kind() != ErrorKind::NotFound
     {
         tracing::warn!(target: targets::DATADIR, %error, "the file {BACKUP_SERIES} can't be removed");

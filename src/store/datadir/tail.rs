@@ -27,9 +27,7 @@ pub(in crate::store) use list::GenerationList;
 
 const MAGIC: &[u8; 8] = b"NACRETL2";
 const SLOT_BYTES: usize = 80;
-/// The file `tail` has two slots of 80 bytes, which are written alternately. This is the distance between their
-/// beginnings in bytes. The slots are in different disk sectors of 512 bytes, so an interrupted write damages only one
-/// of them.
+/// The slots are in different sectors of the disk, so an interrupted write damages only one of them.
 const SLOT_DISTANCE: u64 = 512;
 const SIGNATURE_AT: u64 = 256;
 const LIST_AT: u64 = 1_024;
@@ -41,7 +39,7 @@ const HAS_LIST: u8 = b'L';
 /// The content of the file `tail`. It says where the log ends and when the node was last running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(in crate::store) struct Checkpoint {
-    /// Number of the last batch (group of rows) that was stored completely.
+    /// Number of the last batch that was synced.
     pub(in crate::store) batch: u64,
     /// After a restart or a failed write, the log continues in a new file. This is the number of the first batch in
     /// that file. The older files may contain failed batches with this number or a higher one, which are ignored.
@@ -68,7 +66,7 @@ pub(in crate::store) struct Checkpoint {
     pub(in crate::store) has_list: bool,
 }
 
-/// The result of reading the file `tail`, which says where the log ends.
+/// The result of reading the file `tail`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::store) enum TailState {
     Missing,
@@ -85,7 +83,7 @@ impl TailState {
     }
 }
 
-/// The open file `tail`, which says where the log ends.
+/// The open file `tail`.
 #[derive(Debug)]
 pub(in crate::store) struct Tail {
     file: File,
@@ -97,15 +95,13 @@ pub(in crate::store) struct Tail {
 struct Written {
     /// The content of each slot. It is unknown after an error, because the disk may then show an earlier one.
     slots: [Option<(u64, Checkpoint)>; 2],
-    /// Number of times that the file was written. The file has two slots, which are written alternately, and each write
-    /// also stores this number in its slot. So the slot with the higher number is the newer one.
+    /// Number of times that the file was written. Each write stores it, so the slot with the higher number is newer.
     count: u64,
     liveness_mark: LivenessMark,
 }
 
 impl Tail {
-    /// Reads the file `tail` at `path`, which says where the log ends. The file contains the last two versions of this
-    /// information, and the newer one is returned.
+    /// Reads the newer slot of the file at `path`.
     pub(in crate::store) fn read(path: &Path) -> TailState {
         match File::open(path) {
             // An empty file is left behind when the very first start is interrupted.
@@ -131,8 +127,7 @@ impl Tail {
         GenerationList::decode(&bytes)
     }
 
-    /// Opens or creates the file `tail` at `path` and writes `checkpoint` to it. The file holds two copies, so that one
-    /// of them remains valid when a write is interrupted. Returns when both copies are on disk.
+    /// Opens or creates the file at `path`, and returns when both slots have `checkpoint` on the disk.
     pub(in crate::store) fn open(path: &Path, checkpoint: &Checkpoint) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let written = Written {

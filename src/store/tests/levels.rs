@@ -23,7 +23,7 @@ fn a_row_of_an_unknown_kind_is_no_damage_but_stops_the_start() {
         batch.extend([0, 0, 0, 2, 0, 0, 0, 2].iter().chain(&row));
         let log = &mut store.disk.as_mut().unwrap().log;
         log.append([batch.as_slice()]).unwrap();
-        if is_acknowledged { log.record(true) } else { log.flush() }.unwrap();
+        if is_acknowledged { log.sync() } else { log.flush() }.unwrap();
         assert_refused_and_untouched(image(dir.path()).path());
     }
 }

@@ -73,7 +73,7 @@ fn a_row_that_cannot_be_decoded_replaces_nothing() {
     bytes[8 + key] = 7;
     let log = &mut store.disk.as_mut().unwrap().log;
     log.append([bytes.as_slice()]).unwrap();
-    log.record(false).unwrap();
+    log.flush_in_place().unwrap();
     tick(&mut store, NOW_MS);
     let (content, _, damage) = restored(image(dir.path()).path());
     assert_eq!(content, content_of(&[older]));

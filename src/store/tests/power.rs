@@ -24,7 +24,7 @@ fn texts(dir: &Path) -> Vec<String> {
 
 fn settle(log: &mut Wal, batch: &str) {
     log.append([batch.as_bytes()]).unwrap();
-    log.record(true).unwrap();
+    log.sync().unwrap();
 }
 
 /// Creates a log in a temporary folder, in which these `batches` are durable.
@@ -75,7 +75,7 @@ fn a_refused_batch_does_not_count_even_if_nothing_is_written_after_it() {
         }
         log.append([&b"refused"[..]]).unwrap();
         log.faults().sync.set(true);
-        assert!(log.record(true).is_err());
+        assert!(log.sync().is_err());
         assert_eq!(texts(dir.path()), ["one"]);
         log.begin_generation().unwrap();
         assert_eq!(texts(dir.path()), ["one"]);
@@ -96,7 +96,7 @@ fn a_failed_sync_takes_nothing_that_was_handed_over_before() {
     log.flush().unwrap();
     log.faults().sync.set(true);
     log.append([&b"refused"[..]]).unwrap();
-    assert_eq!(log.record(true), Err("sync failed as asked".into()));
+    assert_eq!(log.sync(), Err("sync failed as asked".into()));
     assert!(log.needs_copy(), "it may not be on disk");
     log.begin_generation().unwrap();
     assert_eq!(texts(dir.path()), ["one"]);
@@ -114,7 +114,7 @@ fn after_a_failed_sync_and_a_power_cut_everything_new_counts() {
             log.flush().unwrap();
         }
         log.faults().sync.set(true);
-        assert!(log.record(true).is_err());
+        assert!(log.sync().is_err());
         if is_mending {
             log.begin_generation().unwrap();
             log.append([b"copy 1", b"copy 2"].map(|batch| &batch[..])).unwrap();

@@ -1,7 +1,7 @@
 //! Appends batches to the newest generation, and makes them durable.
 //!
 //! ```text
-//!  append: in sled's buffer -> flush: survives a kill -> record: survives a power cut, and the tail has its number
+//!  append: in sled's buffer -> flush: survives a kill -> sync: survives a power cut, and the tail has its number
 //! ```
 //!
 //! Any error closes the generation, because nobody knows then which of its last batches are on the disk.
@@ -13,7 +13,7 @@ use crate::store::{StoreError, targets};
 
 impl Wal {
     /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
-    /// [`flush`](Self::flush) or [`record`](Self::record) has been called.
+    /// [`flush`](Self::flush) or [`sync`](Self::sync) has been called.
     pub(in crate::store) fn append<'b>(
         &mut self,
         batches: impl IntoIterator<Item = &'b [u8]>,
@@ -49,33 +49,33 @@ impl Wal {
         Ok(())
     }
 
-    /// Hands all added batches to the operating system, and checks that their file is still in its place. If
-    /// `is_synced` is true, also waits until they are on disk, and writes the number of the last one to the file `tail`.
-    /// The next start then notices if one is missing.
-    pub(in crate::store) fn record(&mut self, is_synced: bool) -> Result<(), StoreError> {
-        let engine = self.engine()?;
-        let settled = engine.flush().and_then(|()| if is_synced { engine.sync() } else { Ok(()) });
-        self.close_on_error(settled)?;
+    /// Like [`flush`](Self::flush), and checks that the file of the batches is still in its place.
+    pub(in crate::store) fn flush_in_place(&mut self) -> Result<(), StoreError> {
+        self.write_in_place(Engine::flush)
+    }
+
+    /// Like [`flush_in_place`](Self::flush_in_place), but waits until the batches are on the disk. The tail gets the
+    /// number of the last one, so the next start notices if one is missing.
+    pub(in crate::store) fn sync(&mut self) -> Result<(), StoreError> {
+        self.write_in_place(|engine| engine.flush().and_then(|()| engine.sync()))?;
+        self.checkpoint.batch = self.last;
+        self.write_checkpoint();
+        Ok(())
+    }
+
+    fn write_in_place(&mut self, write: fn(&Engine) -> Result<(), StoreError>) -> Result<(), StoreError> {
+        let written = write(self.engine()?);
+        self.close_on_error(written)?;
         if !self.engine()?.is_in_place() {
             self.check_in_place()?;
         }
         self.last = self.next - 1;
-        if is_synced {
-            self.checkpoint.batch = self.last;
-            self.write_checkpoint();
-        }
         Ok(())
     }
 
-    /// The file `tail` says where the log ends. Returns true if more data have been written since the last update of
-    /// `tail`.
-    pub(in crate::store) fn has_unrecorded_batches(&self) -> bool {
-        self.checkpoint.batch + 1 < self.next
-    }
-
-    /// Whether a batch has been recorded without a sync since the last one with a sync.
+    /// Whether a batch has been appended since the last [`sync`](Self::sync).
     pub(in crate::store) fn has_unsynced(&self) -> bool {
-        self.checkpoint.batch < self.last
+        self.checkpoint.batch + 1 < self.next
     }
 
     /// See [`Engine::prepare_for_more`].
@@ -105,8 +105,8 @@ impl Wal {
         result
     }
 
-    /// Gives up all batches (pieces of data) that may not have reached the operating system. The next batches get the
-    /// same numbers. The next start then ignores the older batches with these numbers.
+    /// Gives up all batches that may not have reached the operating system. The next batches get their numbers, so the
+    /// next start ignores them.
     pub(super) fn discard_uncertain(&mut self) {
         self.next = self.last + 1;
         self.checkpoint.cut = self.next;

@@ -92,7 +92,7 @@ impl Wal {
         self.checkpoint.ahead_ms = ahead_ms;
     }
 
-    /// Waits until the file `tail` is on disk. Does nothing if no batches have been recorded in it since the last call.
+    /// Waits until the file `tail` is on disk. Does nothing if no batches have been synced since the last call.
     pub(in crate::store) fn sync_tail(&mut self) {
         if self.synced_tail != self.checkpoint.batch {
             self.sync_checkpoint();
@@ -112,8 +112,7 @@ impl Wal {
         if let Some(tail) = &self.tail
             && let Err(error) = tail.write(&self.checkpoint)
         {
-            // Continue although the file `tail`, which says where the log ends, is now outdated. In the worst case the
-            // next start doesn't notice that the end of the log is missing. That is better than refusing writes now.
+            // At worst, the next start doesn't notice a missing end of the log. That is better than refusing writes now.
             tracing::warn!(target: targets::CHECKPOINTS, "the tail can't be written: {error}");
         }
     }

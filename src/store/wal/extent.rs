@@ -25,7 +25,7 @@ pub(super) struct Extent {
     pub(super) tail: TailState,
     pub(super) current: Current,
     /// The list in the tail, if it counts and can be read.
-    listed: Option<GenerationList>,
+    pub(super) listed: Option<GenerationList>,
     /// The first batch of the log.
     pub(super) begin: u64,
     /// All generations in the folder.

@@ -24,21 +24,36 @@ pub(in crate::store) struct WalReport {
     pub(in crate::store) created: bool,
     /// Descriptions of everything that is damaged or missing, one sentence each.
     pub(in crate::store) damage: Vec<String>,
-    /// Batches (data that were written together) that should be in the log but can't be read.
+    /// Batches that should be in the log but can't be read.
     pub(in crate::store) lost: Vec<LostBatches>,
-    /// The content of the file `tail`, which says where the log should end. `None` when that file is missing or
-    /// unreadable.
+    /// It is `None` when the tail is missing or unreadable.
     pub(in crate::store) checkpoint: Option<Checkpoint>,
-    /// Number of the last batch in the log. A batch is a piece of data that was written at once.
+    /// Number of the last batch in the log.
     pub(in crate::store) last: u64,
     /// The format level of the log; 0 when there is no log.
     pub(in crate::store) level: Level,
-    /// The generations that the tail has to list from now on, as far as they begin before the end of the log.
+    /// The generations that were found or listed.
     pub(in crate::store) list: GenerationList,
+    /// The list in the tail, if it counts and can be read.
+    pub(in crate::store) stored_list: Option<GenerationList>,
 }
 
-/// Returns the content of the file `tail` in `dir`, which says where the log should end. Returns `None` when this file
-/// is missing or unreadable.
+impl WalReport {
+    /// Returns the generations that the tail has to list from now on, if the log ends with the batch `last`.
+    pub(super) fn list_up_to(&self, last: u64) -> GenerationList {
+        let mut list = self.list.beginning_at(self.list.begin.max(1));
+        list.checksums.retain(|first, _| *first <= last);
+        list
+    }
+
+    /// A generation that the stored list lacks counts as foreign once the tail has its batches. So such a list must not
+    /// count until it is written anew.
+    pub(super) fn stored_list_covers(&self, list: &GenerationList) -> bool {
+        self.stored_list.as_ref().is_none_or(|stored| list.checksums.keys().all(|first| stored.has(*first)))
+    }
+}
+
+/// Returns the checkpoint in the tail of `dir`, unless that file is missing or unreadable.
 pub(in crate::store) fn last_checkpoint(dir: &Path) -> Option<Checkpoint> {
     Tail::read(&DataDir::at(dir).tail()).valid()
 }
@@ -86,7 +101,7 @@ pub(in crate::store) fn read(folder: &DataDir, on_batch: &mut OnBatch<'_>) -> Re
         damage.push(format!("and {} more gaps", lost.len() - MAX_DESCRIBED));
     }
     let level = reader.level.max(marked_level(folder, &damage));
-    Ok(WalReport { created: false, damage, lost, checkpoint, last, level, list })
+    Ok(WalReport { created: false, damage, lost, checkpoint, last, level, list, stored_list: extent.listed })
 }
 
 /// Returns the level that a damaged log had at least, although none of its readable records may show that.
