@@ -79,7 +79,7 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command:
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
             let proposal = group.run_by(command, admitted.author(app));
-            let proposal = Box::pin(slow::watched(admitted.arrival(), proposal, || group.cause_of_delay()));
+            let proposal = Box::pin(slow::watched(admitted.arrival(), proposal, || group.why_slow()));
             let outcome = age::until_old(app, admitted, proposal).await?;
             if let Some(forwarded) = admitted.forwarded() {
                 forwarded.note_agreement();

@@ -12,7 +12,6 @@ mod lifetime;
 pub(crate) mod node;
 mod parts;
 mod store;
-mod updates;
 pub(crate) mod wire;
 
 pub use crate::cli::{configs, journal as recall, migrate};

@@ -426,7 +426,7 @@ impl Consensus {
                 inner.base.raft_log.snapshots().answer(&raft, piece, patience).await
             }
             request @ Request::Propose(_) => {
-                slow::watched(Instant::now(), self.lead(request), || self.cause_of_delay()).await
+                slow::watched(Instant::now(), self.lead(request), || self.why_slow()).await
             }
             request => self.lead(request).await,
         }

@@ -84,8 +84,8 @@ pub type IsOwner = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// New and changed instances that the health threads have not seen yet. Clones share the same list.
 ///
-/// The committer (the thread that changes the registry) adds instances after each change. Every [`TICK_MS`], the health
-/// threads take them out and begin to watch them.
+/// The committer adds instances after each change. Every [`TICK_MS`], the health threads take them out and begin to
+/// watch them.
 #[derive(Clone, Default)]
 pub struct Inbox(Arc<Mutex<Waiting>>);
 
@@ -236,8 +236,8 @@ struct HealthLoop {
     sweep: Option<Sweep>,
     is_owner: IsOwner,
     ask: Option<AskPeers>,
-    /// The switches (settings for the whole cluster) as this thread last saw them. Every 50 ms, the thread compares
-    /// them with the current ones to notice a change.
+    /// The switches as this thread last saw them. Every 50 ms, the thread compares them with the current ones to notice
+    /// a change.
     switches: Arc<Switches>,
     check_params: SharedParams,
     counters: Arc<HealthCounters>,

@@ -6,7 +6,7 @@
 //! time to time. So a lost datagram only means that the client learns of the change a little later.
 //!
 //! ```text
-//! client ── query with a UDP port ──> Push::subscribe
+//! client ── query with a UDP port ──> Push::subscribe_with
 //! commit ── changes ──> Push::note ── wakes ──> Sender ── datagram ──> client
 //!                                               Sender <── acknowledgement ── client
 //! ```

@@ -17,7 +17,7 @@
 //! ```
 //!
 //! These rules always apply:
-//! - Only one thread applies rows (the committer). Any number of threads read at the same time.
+//! - Only the committer applies rows. Any number of threads read at the same time.
 //! - The registry does no I/O, reads no clock and never awaits. Callers pass the current time as an argument.
 //! - Applying a row costs the same however many instances the service has.
 //! - Times in ms come from the [`AwakeClock`](crate::model::clock::AwakeClock), which stands still while the process is
@@ -141,10 +141,9 @@ pub struct Registry {
 
 /// The result of looking up an instance: its service, and the instance itself. Either is `None` if it wasn't found.
 ///
-/// The thread that changes the registry looks up an instance once when it plans a command, and uses the result again
-/// when it applies the command. A field that is `None` is looked up again then, because an earlier command may have
-/// created the service or the instance in the meantime. The default value stands for an instance that hasn't been
-/// looked up yet.
+/// The committer looks up an instance once when it plans a command, and uses the result again when it applies the
+/// command. A field that is `None` is looked up again then, because an earlier command may have created the service or
+/// the instance in the meantime. The default value stands for an instance that hasn't been looked up yet.
 #[derive(Clone, Default)]
 pub struct Lookup {
     /// The service that the instance belongs to.

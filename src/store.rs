@@ -8,7 +8,7 @@
 //!
 //! ```text
 //!  append:   rows -> codec -> wal -> sled -> fdatasync -> tail
-//!  restore:  files -> wal::reader -> wal::replay -> registry (the data in memory)
+//!  restore:  files -> wal::reader -> wal::replay -> registry
 //! ```
 //!
 //! The file `tail` holds the number of the last batch that was synced. If the end of the log gets lost, the next

@@ -9,6 +9,14 @@
 //! new signature goes beside the released one. After a release, `make_list.py` in that folder writes the next list.
 //!
 //! The first release had items that the second one no longer has. `already_broken.txt` records them, and never grows.
+//! The folder `behaviour` has the tests of released code that the program no longer runs.
+
+#[cfg(test)]
+#[path = "released_api/behaviour"]
+mod behaviour {
+    mod holders;
+    mod lifetime;
+}
 
 /// Gives each line a scope of its own, so that all wrappers can have the same name.
 macro_rules! item {

@@ -119,9 +119,8 @@ impl App {
         self.run_stamped(command, None).await
     }
 
-    /// Carries out `command` like [`run`](Self::run), but gives the change this `stamp` if there is one. A stamp is the
-    /// time of a change: of two conflicting changes, the one with the later stamp wins. Commands for the Raft group
-    /// ignore it.
+    /// Carries out `command` like [`run`](Self::run), but gives the change this `stamp` if there is one. Commands for
+    /// the Raft group ignore it.
     ///
     /// # Errors
     /// Returns the errors of [`Commit::run_stamped`] and [`Consensus::run`].

@@ -25,7 +25,7 @@ use crate::registry::{check_service_name, is_service_name, is_storable_name};
 
 /// Fails while a kit has the node refuse registrations.
 pub(super) fn kit(app: &App) -> Result<()> {
-    if app.state().faults.refuses_registrations() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
+    if app.state().faults.is_refusing() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
 }
 
 /// Runs all checks of a command.

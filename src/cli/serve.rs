@@ -118,10 +118,7 @@ fn serve(
     let opened = parts.open(config, start, Box::new(show_progress()))?;
     // Until here, a signal simply ends the process. Once a client can get an answer, the stop has to be orderly.
     let signal = signals::stop_requested(&runtime)?;
-    let controls = start
-        .owned
-        .then(|| opened.controls())
-        .inspect(|controls| controls.refuse_registrations(start.hold_registrations));
+    let controls = start.owned.then(|| opened.controls()).inspect(|kit| kit.set_refusing(start.hold_registrations));
     let Serving { app, addresses, reloader, drain, failure, listed } = parts.serve(opened)?;
     systemd::ready(&systemd::status(&app));
     let obey = |(controls, lines)| runtime.spawn(erased(parent::obey(app.clone(), addresses, controls, lines)));

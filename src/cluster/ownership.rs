@@ -42,8 +42,7 @@ impl Ownership {
         Self { healthy, own, alone }
     }
 
-    /// Returns the owner of a service, which is the member that handles its writes and heartbeats. `name` has the form
-    /// `group@@service`. Services with the same name in different namespaces have the same owner.
+    /// Returns the owner of the service `name`, which has the form `group@@service`. The namespace plays no part.
     pub fn owner(&self, name: &str) -> Owner<'_> {
         if self.alone || self.healthy.len() < 2 {
             return Owner::Here;

@@ -1,25 +1,18 @@
-//! Keeps the released short forms of functions in `api`, `auth` and `grpc`.
+//! Keeps the released functions of `api`, `auth` and `grpc` that the program has replaced by fuller ones.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::api::App;
-use crate::api::instances::connected::Waits;
-use crate::api::instances::keeper::{Keeper, Pending};
-use crate::api::instances::lists::{list_key, now_ms};
-use crate::api::records::Console;
-use crate::api::records::events::Events;
-use crate::api::state::NodeState;
-use crate::auth::token::{Claims, TokenError, Tokens};
-use crate::auth::{Auth, Options};
+use crate::api::instances::updates::{Found, Way, not_exist};
+use crate::api::instances::{Dialect, Request, connected::Waits, keeper::Keeper, keeper::Pending, lists};
+use crate::api::{App, records::Console, records::events::Events, state::NodeState};
+use crate::auth::{Auth, Options, token::Claims, token::TokenError, token::Tokens};
 use crate::error::Result;
 use crate::grpc::Grpc;
-use crate::model::ServiceKey;
-use crate::model::command::Command;
-use crate::model::restart::Restart;
+use crate::model::{InstanceKey, ServiceKey, command::Command, command::Patch, restart::Restart};
 use crate::push::{self, list::unknown_service_info};
-use crate::registry::ListForm;
+use crate::registry::{ListForm, Registry};
 use crate::settings::{AddedSettings, Config};
 use crate::store::StoreStats;
 
@@ -32,8 +25,7 @@ impl App {
 }
 
 impl Keeper {
-    /// Records the outcome of a registration. Returns the command that removes the replaced instances which are still
-    /// there. A member first asks its peers about them, as for a [deregistration](Self::deregister).
+    /// Records the outcome of a registration. Returns the command that removes the replaced instances, if any are left.
     pub fn settle(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Option<Command> {
         let replaced = self.settle_replaced(pending, has_succeeded, now_ms);
         self.removal(replaced)
@@ -49,13 +41,12 @@ impl Console {
     }
 }
 
-/// Returns the instances of a service in the form of Nacos 2.x or 3.x. `clusters` are the names of the wanted clusters,
-/// separated by commas, or empty for all clusters. A service that doesn't exist has no instances.
+/// Returns the instances of a service in the form of Nacos 2.x or 3.x. Empty `clusters` stand for all.
 pub fn service_info(app: &App, service: &ServiceKey, form: ListForm, healthy_only: bool, clusters: &str) -> Bytes {
-    let key = list_key(app, form, healthy_only, clusters);
+    let key = lists::list_key(app, form, healthy_only, clusters);
     match app.registry.find_service(service) {
-        Some(service) => push::list::list(&service, &key, || now_ms(app)),
-        None => unknown_service_info(&service.name, &key, now_ms(app)),
+        Some(service) => push::list::list(&service, &key, || lists::now_ms(app)),
+        None => unknown_service_info(&service.name, &key, lists::now_ms(app)),
     }
 }
 
@@ -82,5 +73,23 @@ impl Tokens {
     /// Verifies `token` and returns its content. `now_s` is the current time in seconds since 1970.
     pub fn read(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         self.read_bound(token, now_s).map(|(claims, _)| claims)
+    }
+}
+
+impl Registry {
+    /// Returns the command for an update. The instance of a connected client only gets what is `named`. For any other,
+    /// `as_in_1x` makes the command, which may also create the instance, unless connected clients use the service.
+    #[doc(hidden)]
+    pub fn plan_update(
+        &self,
+        key: InstanceKey,
+        named: Patch,
+        as_in_1x: impl FnOnce(InstanceKey) -> Command,
+    ) -> Result<Command> {
+        match Request::new(key, Dialect::Nacos1).find(self, Way::Whole) {
+            (key, Found::Connected) => Ok(Command::Override(key, named)),
+            (key, Found::NothingAmongConnected) => Err(not_exist(&key)),
+            (key, Found::Nothing | Found::Plain | Found::PersistentOfLater | Found::Shadowed) => Ok(as_in_1x(key)),
+        }
     }
 }

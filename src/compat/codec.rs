@@ -7,8 +7,7 @@ use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder
 
 use crate::grpc::payload::Payload;
 
-/// For each stream, tonic reserves this many bytes of memory to read messages, and as many to write them. This is
-/// little, because most messages are short and every client keeps a stream open.
+/// For each stream, tonic reserves this many bytes to read messages, and as many to write them.
 const BUFFER_BYTES: usize = 512;
 /// When this many bytes are waiting, they are written to the connection before further messages are encoded.
 const WRITE_AT_BYTES: usize = 32 << 10;

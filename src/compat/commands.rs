@@ -6,9 +6,7 @@ use serde_json::Value;
 
 use super::config::flags::*;
 use crate::error::Result;
-use crate::measure;
-use crate::measure::loadgen::client::Server;
-use crate::measure::loadgen::fleet::{Fleet, RequestKind};
+use crate::measure::{self, loadgen::client::Server, loadgen::fleet::Fleet, loadgen::fleet::RequestKind};
 use crate::model::verdict::Verdict;
 use crate::node::leave_password;
 

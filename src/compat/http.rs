@@ -65,10 +65,6 @@ impl Auth {
     }
 
     /// Checks whether a client with `token` has the rights `access` for a request with these parameters.
-    ///
-    /// # Errors
-    /// [`Error::Denied`](crate::error::Error::Denied) if the token is missing or invalid, or if its user lacks a
-    /// right.
     pub fn check(&self, app: &App, token: Option<&str>, access: Access, params: &Params<'_>) -> Result<()> {
         if self.is_enabled() {
             let need = Need { status: None, area: Area::Clients, access };

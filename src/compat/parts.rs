@@ -58,15 +58,8 @@ impl Health {
         inbox: Inbox,
         options: health::Options,
     ) -> Result<Self> {
-        Self::start_within(
-            (Reach::default(), checks::IN_FLIGHT),
-            Patience { away_ms: expiry::AWAY_MS, isolation: None },
-            registry,
-            commit,
-            clock,
-            inbox,
-            options,
-        )
+        let patience = Patience { away_ms: expiry::AWAY_MS, isolation: None };
+        Self::start_within((Reach::default(), checks::IN_FLIGHT), patience, registry, commit, clock, inbox, options)
     }
 }
 
@@ -80,15 +73,8 @@ impl Checks {
         counters: Arc<HealthCounters>,
         is_owner: IsOwner,
     ) -> Result<Self> {
-        Self::start_within(
-            (Reach::default(), checks::IN_FLIGHT),
-            commit,
-            clock,
-            inbox,
-            params,
-            counters,
-            (is_owner, Box::new(|_| false)),
-        )
+        let limits = (Reach::default(), checks::IN_FLIGHT);
+        Self::start_within(limits, commit, clock, inbox, params, counters, (is_owner, Box::new(|_| false)))
     }
 }
 

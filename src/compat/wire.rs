@@ -2,22 +2,14 @@
 
 use bytes::Bytes;
 
-use crate::model::settings::Namespace;
-use crate::model::{ClusterSettings, Metadata, ServiceKey, ServiceSettings};
+use crate::model::{ClusterSettings, Metadata, ServiceKey, ServiceSettings, settings::Namespace};
 use crate::push::list::build_and_keep;
 use crate::registry::{ListKey, Service};
-use crate::wire::beat::unknown_answer_with;
-use crate::wire::catalog::write_in_full;
-use crate::wire::instance::Host;
-use crate::wire::json;
-use crate::wire::namespace::{detail_counted, list_counted};
-use crate::wire::push::{Subscriber, subscribers_without};
-use crate::wire::targets::{CLUSTER, write_labelled};
-use crate::wire::v2::{Api, ServiceJson};
+use crate::wire::{beat, catalog, instance::Host, json, namespace, push, targets, v2};
 
 /// Returns the answer to a heartbeat for an unknown instance.
 pub fn unknown_answer(interval_ms: u64) -> Bytes {
-    unknown_answer_with(interval_ms, None)
+    beat::unknown_answer_with(interval_ms, None)
 }
 
 /// Appends a service with all its instances, as one element of a JSON array.
@@ -29,42 +21,40 @@ pub fn write_with_instances<'a, H>(
 ) where
     H: IntoIterator<Item = Host<'a>, IntoIter: Clone>,
 {
-    write_in_full(key, service, clusters, false, out);
+    catalog::write_in_full(key, service, clusters, false, out);
 }
 
 /// Returns the public namespace and the `created` ones as JSON.
 pub fn namespaces<'a>(created: impl IntoIterator<Item = (&'a str, &'a Namespace)>) -> Vec<u8> {
-    list_counted(created, |_| 0)
+    namespace::list_counted(created, |_| 0)
 }
 
 /// Returns one namespace with its description as JSON. `None` stands for the public namespace.
 pub fn namespace(created: Option<(&str, &Namespace)>) -> Vec<u8> {
-    detail_counted(created, 0)
+    namespace::detail_counted(created, 0)
 }
 
 /// Returns one page of the subscribers in a namespace as JSON. All pages have `count`.
-pub fn subscribers(namespace: &str, page: &[Subscriber], count: usize) -> Vec<u8> {
-    subscribers_without(&[], namespace, page, count, false)
+pub fn subscribers(namespace: &str, page: &[push::Subscriber], count: usize) -> Vec<u8> {
+    push::subscribers_without(&[], namespace, page, count, false)
 }
 
 /// Appends the JSON object of an instance to `out`. Its metadata become labels.
 pub fn write_target(cluster: &str, ip: &str, port: i32, metadata: Option<&Metadata>, out: &mut Vec<u8>) {
-    write_labelled(&[(CLUSTER, cluster)], (ip, port), metadata, out);
+    targets::write_labelled(&[(targets::CLUSTER, cluster)], (ip, port), metadata, out);
 }
 
-/// Returns the settings of a service. `clusters` are pairs of a cluster's name and its settings. In Nacos, a service
-/// has either ephemeral or persistent instances, and `ephemeral` says which.
+/// Returns the settings of a service. In Nacos, its instances are either all `ephemeral` or all persistent.
 pub fn service<'a>(
     key: &ServiceKey,
     settings: &ServiceSettings,
     ephemeral: bool,
     clusters: impl IntoIterator<Item = (&'a str, &'a ClusterSettings), IntoIter: Clone>,
 ) -> Vec<u8> {
-    json::to_vec(&ServiceJson::new(Api::V2, key, settings, ephemeral, clusters))
+    json::to_vec(&v2::ServiceJson::new(v2::Api::V2, key, settings, ephemeral, clusters))
 }
 
-/// Returns the list of instances of a service as JSON, built for the parameters in `key`. `now_ms` returns the current
-/// Unix time in ms. The list carries that time, or a later one if another list of the service already had it.
+/// Returns the list of instances of a service as JSON. It carries the Unix time `now_ms`, or a later one.
 pub fn list(service: &Service, key: &ListKey<'_>, now_ms: impl FnOnce() -> u64) -> Bytes {
     let now_ms = now_ms();
     service.list_at(key, now_ms).unwrap_or_else(|| build_and_keep(service, &service.view(), key, now_ms)).joined()

@@ -11,7 +11,7 @@ use crate::cluster::message::Failure;
 
 impl Consensus {
     /// Returns what a change is waiting for at this moment.
-    pub(crate) fn cause_of_delay(&self) -> String {
+    pub(crate) fn why_slow(&self) -> String {
         let inner = &self.inner;
         let Ok(running) = inner.running.try_read() else { return "Raft is restarting on this node".to_owned() };
         let metrics = running.metrics(&inner.options);

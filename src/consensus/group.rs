@@ -99,8 +99,7 @@ fn founder<'a>(listed: &[String], statuses: &'a BTreeMap<String, GroupStatus>) -
     if !listed.iter().all(is_free) {
         return None;
     }
-    // Choose the member with the most rows (stored data). If several members have equally many, choose the one whose
-    // address comes first in alphabetical order.
+    // Choose the member with the most rows. Among equals, choose the first address in alphabetical order.
     let first = statuses.iter().max_by(|(a, one), (b, other)| one.rows.cmp(&other.rows).then_with(|| b.cmp(a)));
     first.map(|(address, _)| address)
 }

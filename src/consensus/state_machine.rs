@@ -135,7 +135,7 @@ struct Applied {
     ahead: usize,
 }
 
-/// Applies entries of the Raft log to the registry (the data in memory), and creates and installs snapshots.
+/// Applies entries of the Raft log to the registry, and creates and installs snapshots.
 pub(super) struct StateMachine {
     apply: Arc<dyn Apply>,
     outcomes: super::outcomes::Outcomes,

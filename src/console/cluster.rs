@@ -114,8 +114,7 @@ fn tile(title: &str, value: Markup, note: &str) -> Markup {
 /// The number of services that a member is responsible for, and the number of their instances.
 type Owned = (usize, usize);
 
-/// Each service has an owner, the member that is responsible for its instances. Returns how many services and instances
-/// each member owns. The keys are the addresses of the members.
+/// Returns how many services and instances each member owns. The keys are the addresses of the members.
 fn count_owned(view: &View) -> HashMap<Arc<str>, Owned> {
     let (owner_of, mut owned) = (owners(&view.app), HashMap::<Arc<str>, Owned>::new());
     for summary in view.summaries().iter() {

@@ -1,5 +1,5 @@
-//! Draws the page on which operators change the switches and the log levels. Switches are settings for the whole
-//! cluster. Those whose value differs from the default come first.
+//! Draws the page on which operators change the switches and the log levels. Those whose value differs from the default
+//! come first.
 
 use maud::{Markup, html};
 use serde_json::{Map, Value};
@@ -16,7 +16,7 @@ use crate::wire::switches as api;
 
 const LEVELS: [&str; 6] = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
 
-/// A switch that has an effect in nacre. Switches are settings that operators can change while the cluster runs.
+/// A switch that has an effect in nacre.
 struct Switch {
     /// The name of the switch in the answer of `GET v1/ns/operator/switches`.
     name: &'static str,
@@ -38,8 +38,8 @@ const fn version(name: &'static str, prefix: &'static str) -> Switch {
     Switch { name, entry: "pushVersion", prefix, meaning: |words| words.switch_push_version }
 }
 
-/// The switches that have an effect in nacre. Switches are settings for the whole cluster. The API has further switches
-/// without any effect. They exist because tools for Nacos expect them.
+/// The switches that have an effect in nacre. The API has further switches without any effect. They exist because tools
+/// for Nacos expect them.
 const SWITCHES: &[Switch] = &[
     switch("healthCheckEnabled", "check", |words| words.switch_health_check),
     switch("pushEnabled", "pushEnabled", |words| words.switch_push),
@@ -158,8 +158,7 @@ fn edit_button(view: &View, switch: &Switch, value: Option<&Value>) -> Markup {
     }
 }
 
-/// Draws the button and the dialog that reset all switches to their defaults. Switches are settings that operators can
-/// change while the cluster runs.
+/// Draws the button and the dialog that reset all switches to their defaults.
 fn reset(view: &View) -> Markup {
     let words = view.words;
     let fields = html! {

@@ -85,7 +85,7 @@ impl Grpc {
 
     /// Some libraries only repeat a refused registration on a new connection, so this closes theirs when a kit has ended the refusals.
     fn close_refused_clients(&self) {
-        if self.app.state().faults.refuses_registrations() {
+        if self.app.state().faults.is_refusing() {
             return;
         }
         for connection in self.instances.take_refused() {

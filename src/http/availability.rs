@@ -46,8 +46,8 @@ pub(super) fn check(
     ip: IpAddr,
 ) -> Result<(), Reply> {
     if route.is_some_and(|route| route.access == WRITE_SWITCHES) {
-        // A request that changes the switches (settings for the whole cluster) is always allowed. Otherwise an operator
-        // who has set the status of the nodes to `DOWN` could never undo it.
+        // A request that changes the switches is always allowed. Otherwise an operator who has set the status of the
+        // nodes to `DOWN` could never undo it.
         return Ok(());
     }
     limit(switches, &head.uri)?;

@@ -51,7 +51,7 @@ pub struct Call<'a> {
     pub params: Params<'a>,
     /// The body of the request. If the body is a form, `params` contains its fields.
     pub body: &'a Bytes,
-    /// The switches (settings for the whole cluster) that were in force when the request arrived.
+    /// The switches that were in force when the request arrived.
     pub switches: &'a Switches,
     /// The IP address of the client. Behind a proxy that is not trusted, this is the address of the proxy.
     pub peer: IpAddr,

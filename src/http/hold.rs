@@ -21,15 +21,13 @@ use crate::error::Error;
 use crate::net::conn::Conn;
 use crate::net::connections::network_of;
 
-/// The number of connections divided by this value is the maximum number of long polls at the same time. A long poll is
-/// a request with a delayed answer, so it occupies a connection for a long time.
+/// The number of connections divided by this value is the maximum number of long polls at the same time.
 const SHARE_OF_CONNECTIONS: usize = 2;
 /// The maximum number of long polls divided by this value is the maximum for one client address. A Dubbo application
 /// has about three long polls at a time, and all applications behind a proxy share an address.
 const SHARE_OF_ADDRESS: usize = 2;
 
-/// Limits how many long polls (requests with a delayed answer) may wait at the same time, in total and for each client
-/// address.
+/// Limits how many long polls may wait at the same time, in total and for each client address.
 #[derive(Debug)]
 pub struct Holds {
     places: Semaphore,

@@ -66,7 +66,7 @@ pub struct Router {
     /// The routes for each path, one for each HTTP method. The number beside a route is its index in the table, under
     /// which its requests are counted.
     paths: HashMap<&'static str, Vec<(usize, &'static Route)>, foldhash::fast::RandomState>,
-    long_polls: Holds,
+    polls: Holds,
     sources: Sources,
     /// Runs the decoding and encoding of large messages from and to other members.
     bulk: WorkQueue,
@@ -91,7 +91,7 @@ impl Router {
             app,
             routes,
             paths,
-            long_polls: Holds::of(max_connections),
+            polls: Holds::of(max_connections),
             sources: Sources::default(),
             bulk,
             pages,
@@ -341,9 +341,9 @@ impl Router {
                 Step::Answer(reply) => return Ok(reply),
                 // No other program can add a route to this router, and no handler here has a command.
                 Step::Write(..) => return Err(Error::Setup("a handler must call a use case".into())),
-                Step::Later(wait, reply) => return Ok(self.long_polls.delay(wait, conn, reply).await),
+                Step::Later(wait, reply) => return Ok(self.polls.delay(wait, conn, reply).await),
                 Step::Hold(wait, earlier, reply) => {
-                    return self.long_polls.delay_until(wait, conn, earlier, reply).await;
+                    return self.polls.delay_until(wait, conn, earlier, reply).await;
                 }
                 Step::Wait(wait) => step = wait.await,
                 Step::Bulk(work) => step = self.bulk.run(conn.peer().ip(), work).await.flatten(),

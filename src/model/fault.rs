@@ -35,7 +35,8 @@ impl Fault {
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     fault: RwLock<Fault>,
-    refuses_registrations: AtomicBool,
+    /// Whether registrations are refused.
+    is_refusing: AtomicBool,
 }
 
 impl Faults {
@@ -48,13 +49,12 @@ impl Faults {
         std::mem::replace(&mut self.fault.write(), fault)
     }
 
-    /// Whether registrations are refused.
-    pub(crate) fn refuses_registrations(&self) -> bool {
-        self.refuses_registrations.load(SeqCst)
+    pub(crate) fn is_refusing(&self) -> bool {
+        self.is_refusing.load(SeqCst)
     }
 
-    pub(crate) fn refuse_registrations(&self, refuses: bool) {
-        self.refuses_registrations.store(refuses, SeqCst);
+    pub(crate) fn set_refusing(&self, refuses: bool) {
+        self.is_refusing.store(refuses, SeqCst);
     }
 }
 

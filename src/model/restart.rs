@@ -44,8 +44,7 @@ pub struct RestoreReport {
     /// For how many ms the node was down, according to the system clock. The value is `None` if the disk doesn't say
     /// when the node last ran, for example at its first start, or if the clock showed an earlier time than that.
     pub downtime_ms: Option<u64>,
-    /// Number of the latest batch on disk. A batch is a group of changes that were written together, and batches are
-    /// numbered in order.
+    /// Number of the latest batch on disk.
     pub sequence: u64,
     /// The nodes of a cluster share a clock. This is the number of ms by which the shared clock was ahead of the system
     /// clock when the node stopped. After the restart, the node continues with the same difference.

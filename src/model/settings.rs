@@ -1,5 +1,5 @@
-//! Defines the settings that apply to the whole registry and not to a single service. These are switches (settings for
-//! the whole cluster), namespaces, users, roles and permissions.
+//! Defines the settings that apply to the whole registry and not to a single service. These are switches, namespaces,
+//! users, roles and permissions.
 //!
 //! Each setting is stored as one row with a [`SettingKey`] and a [`Setting`]. The switches are described in
 //! `spec/operator-api.md` 1.6 and 2, the namespaces in section 7 of the same file, and the accounts in `spec/auth.md` 4
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Identifies a setting.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SettingKey {
-    /// All switches (settings for the whole cluster). They are stored together as one row.
+    /// All switches. They are stored together as one row.
     Switches,
     /// The namespace with this id.
     Namespace(Arc<str>),

@@ -88,8 +88,8 @@ async fn recall_members(config: &mut Config, port: u16) -> Option<(address::Foun
     Some((found, stored.iter().map(member).collect()))
 }
 
-/// Returns a function that says whether this node owns a service. The owner is the member that checks the health of the
-/// service's instances. If the switch `distroEnabled` is off, every node counts as the owner.
+/// Returns a function that says whether this node owns a service. If the switch `distroEnabled` is off, every node
+/// counts as the owner.
 pub(super) fn is_owner(members: Arc<Members>, registry: Arc<Registry>) -> IsOwner {
     Arc::new(move |name| !registry.settings().switches().distro_enabled || members.ownership().is_owner(name))
 }

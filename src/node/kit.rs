@@ -104,8 +104,8 @@ impl Controls {
     }
 
     /// Refuses registrations from now on, or accepts them again.
-    pub(crate) fn refuse_registrations(&self, refuses: bool) {
-        self.app.state().faults.refuse_registrations(refuses);
+    pub(crate) fn set_refusing(&self, refuses: bool) {
+        self.app.state().faults.set_refusing(refuses);
     }
 
     /// Carries out `verb`, and returns the fields of its answer. The caller stops the node after [`Verb::Stop`].
@@ -117,9 +117,9 @@ impl Controls {
             Verb::Slow => self.set(Fault::Slow(delay(argument)?)).await,
             Verb::Cut => self.set(Fault::Cut).await,
             Verb::Fail => self.set(Fault::Fail).await,
-            Verb::Hold => self.refuse_registrations(true),
+            Verb::Hold => self.set_refusing(true),
             Verb::Heal => {
-                self.refuse_registrations(false);
+                self.set_refusing(false);
                 self.set(Fault::None).await;
             }
             Verb::Publish => kit::publish(app, read(argument)?).await?,

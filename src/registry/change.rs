@@ -10,7 +10,7 @@ use crate::model::configuration::Key;
 use crate::model::transition::Transition;
 use crate::model::{Instance, InstanceKey};
 
-/// One change of the registry (the data in memory) that has taken effect.
+/// One change of the registry that has taken effect.
 #[derive(Clone)]
 pub enum Change {
     /// An instance was added, or it was registered again, with new or unchanged content.

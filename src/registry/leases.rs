@@ -160,16 +160,14 @@ impl Registry {
     }
 
     /// Whether all peers count pulses, so that they need no reports about connected clients.
-    pub(crate) fn are_pulses_counted(&self) -> bool {
+    pub(crate) fn pulses_count(&self) -> bool {
         let peers = self.leases.peers.read();
         !peers.is_empty() && peers.values().all(|peer| matches!(peer.kind, Kind::CountsPulses | Kind::Left))
     }
 
     /// Whether this member has to report its connected clients, because its pulse doesn't renew them at every peer.
     pub(crate) fn must_report(&self) -> bool {
-        !self.are_pulses_counted()
-            || self.awaits_clients()
-            || self.leases.peers.read().values().any(|peer| peer.is_indirect)
+        !self.pulses_count() || self.awaits_clients() || self.leases.peers.read().values().any(|peer| peer.is_indirect)
     }
 
     pub(crate) fn awaits_clients(&self) -> bool {

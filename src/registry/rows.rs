@@ -1,10 +1,9 @@
 //! Reads all data of a registry, so that they can be written to a new copy of the log on disk.
 //!
-//! Writing a large registry takes seconds, and clients must not wait for that long. So the thread that writes to the
-//! disk (the committer) writes some rows, then handles the waiting requests, and then writes further rows. A row is one
-//! stored entry, such as an instance. A [`RowCursor`] remembers how far the committer has come. Each row is read at the
-//! moment in which it is written. Later changes are appended to the new copy as well. So replaying the copy from its
-//! beginning gives the current state.
+//! Writing a large registry takes seconds, and clients must not wait for that long. So the committer writes some rows,
+//! then handles the waiting requests, and then writes further rows. A [`RowCursor`] remembers how far the committer has
+//! come. Each row is read at the moment in which it is written. Later changes are appended to the new copy as well. So
+//! replaying the copy from its beginning gives the current state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

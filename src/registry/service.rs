@@ -80,14 +80,12 @@ pub struct Service {
     /// Sum of the digests (hashes) of all instances, see [`digest`].
     digest: AtomicU64,
     /// When the owner of the service last confirmed that it has the same instances as this node, with the same health.
-    /// The owner is the node that receives the heartbeats of the service. The time is in ms on the clock for heartbeats
-    /// (`AwakeClock`), and 0 means never.
+    /// The time is in ms on the clock for heartbeats (`AwakeClock`), and 0 means never.
     equal_ms: AtomicU64,
     /// The value of `version` (number of changes) when another node last confirmed that it has the same instances as
     /// this node. The confirmation doesn't cover instances that were added later.
     equal_version: AtomicU64,
-    /// Whether the latest report from the owner of the service named clients whose heartbeats are late. The owner is
-    /// the node that receives the heartbeats.
+    /// Whether the latest report from the owner of the service named clients whose heartbeats are late.
     has_late: AtomicBool,
     /// The hash of `key`. Nodes send this number instead of the key when they compare their services.
     number: u64,
@@ -374,8 +372,7 @@ impl Service {
         self.state.read().slots.iter().for_each(|slot| slot.set_back(lost_ms));
     }
 
-    /// Notes that at `now_ms` the owner of the service had the same instances as this node, with the same health. The
-    /// owner is the node that receives the heartbeats of the service.
+    /// Notes that at `now_ms` the owner of the service had the same instances as this node, with the same health.
     ///
     /// The clients of all healthy instances then count as alive, except connected ones and those in `late`.
     /// Each key in `late` is the hash of an instance's address. Each value is the time of the client's last sign of

@@ -1,5 +1,5 @@
-//! Keeps in memory the settings that operators have made. These are switches (settings for the whole cluster), names of
-//! namespaces, users, roles and permissions.
+//! Keeps in memory the settings that operators have made. These are switches, names of namespaces, users, roles and
+//! permissions.
 //!
 //! There are few settings, and people change them by hand. So one ordered map is enough for all of them. [`SettingKey`]
 //! is ordered in such a way that settings of one type are neighbours. The switches are also kept outside the map,
@@ -21,8 +21,8 @@ use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 /// All settings that operators have made, as this node knows them.
 #[derive(Default)]
 pub struct Settings {
-    /// The switches (settings for the whole cluster) that are in force. They differ from the stored ones after a change
-    /// that is only for debugging, see [`override_switches`](Self::override_switches).
+    /// The switches that are in force. They differ from the stored ones after a change that is only for debugging, see
+    /// [`override_switches`](Self::override_switches).
     switches: RwLock<Arc<Switches>>,
     stored: RwLock<BTreeMap<SettingKey, Arc<Setting>>>,
     account_changes: AtomicU64,
@@ -36,7 +36,7 @@ impl Settings {
         settings
     }
 
-    /// Returns the switches (settings for the whole cluster) that are in force.
+    /// Returns the switches that are in force.
     pub fn switches(&self) -> Arc<Switches> {
         self.switches.read().clone()
     }

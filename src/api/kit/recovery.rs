@@ -268,11 +268,8 @@ pub(crate) fn check(app: &App, awaited: Awaited) -> Result<BTreeSet<String>> {
     }
     connections(app).iter().for_each(|all| all.question_unheard());
     let faults = &app.state().faults;
-    let hint = if faults.now().serves() && !faults.refuses_registrations() {
-        ""
-    } else {
-        "; this node's fault lasts until `heal`"
-    };
+    let hint =
+        if faults.now().serves() && !faults.is_refusing() { "" } else { "; this node's fault lasts until `heal`" };
     Err(Error::Refused(format!("not back: {}{hint}", listed(missing.into_iter()))))
 }
 

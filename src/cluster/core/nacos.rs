@@ -120,8 +120,8 @@ pub(super) struct NacosPeer {
     is_checking: bool,
 }
 
-/// How far this node trusts a list of instances that a Nacos node has sent. Only the owner of a service, which is the
-/// member that handles its writes and heartbeats, certainly has the correct list.
+/// How far this node trusts a list of instances that a Nacos node has sent. Only the owner of a service certainly has
+/// the correct list.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Trust {
     /// The Nacos node handles all writes and heartbeats of the service, so its list is correct and complete.

@@ -159,13 +159,13 @@ impl Core {
             return None;
         }
         let mut late = Vec::new();
-        let are_pulses_counted = self.registry.are_pulses_counted();
+        let pulses_count = self.registry.pulses_count();
         for service in services {
             service.any(|slot| {
                 let age_ms = now.age_ms(service.heard_ms(slot));
                 let is_late = age_ms.is_none_or(|age_ms| age_ms > slot.lateness_ms());
                 let is_confirmed =
-                    |known: &Instance| known.healthy && !(are_pulses_counted && known.connected_client().is_some());
+                    |known: &Instance| known.healthy && !(pulses_count && known.connected_client().is_some());
                 if is_late && slot.is_ephemeral() && slot.with(is_confirmed) {
                     late.push(LateInstance { service: service.number(), address: slot.address(), age_ms });
                 }

@@ -14,8 +14,7 @@ use crate::model::clock::Now;
 /// A node that awaits clients searches for their instances at this interval, in ms.
 const SEARCH_MS: u64 = 1_000;
 
-/// Whenever a peer comes up, this node compares all of its data with those of the peer. This is the state of that
-/// comparison.
+/// The state of the comparison of all data that begins whenever a peer comes up.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum FirstComparison {
     /// The peer has not answered yet.
@@ -46,8 +45,7 @@ impl Start {
         Self { has_data, is_over: false, loaded_from: None, search_ms: 0 }
     }
 
-    /// Returns true if this node is still starting and has to compare its data with a peer. `comparison` is the state
-    /// of the comparison with this peer.
+    /// Whether the start still waits for a peer, whose comparison with this node has got as far as `comparison`.
     pub(super) fn waits_for(&self, comparison: FirstComparison) -> bool {
         !self.is_over && comparison != FirstComparison::Done
     }
@@ -78,8 +76,7 @@ impl Core {
         self.start.is_over
     }
 
-    /// A node that starts without data copies them from a peer. Returns the address of this peer, or `None` if this
-    /// node copied nothing.
+    /// Returns the address of the peer from which this node has copied its data, if it has started without any.
     pub fn loaded_from(&self) -> Option<Arc<str>> {
         self.start.loaded_from.clone()
     }

@@ -98,7 +98,7 @@ async fn a_slow_change_knows_which_members_it_waits_for() {
     let leader = world.start_group(&ALL).await;
     world.cut(&[leader]);
     assert!(tokio::time::timeout(Duration::from_secs(1), world.run(leader, register(1))).await.is_err());
-    let cause_of_delay = world.group(leader).cause_of_delay();
-    assert!(cause_of_delay.starts_with("no majority"), "{cause_of_delay}");
-    assert_eq!(ALL.map(|node| cause_of_delay.contains(&address(node))), ALL.map(|node| node != leader));
+    let why_slow = world.group(leader).why_slow();
+    assert!(why_slow.starts_with("no majority"), "{why_slow}");
+    assert_eq!(ALL.map(|node| why_slow.contains(&address(node))), ALL.map(|node| node != leader));
 }

@@ -178,8 +178,7 @@ pub(in crate::console) fn last_beat_or_check(view: &View, service: &Service, slo
             Some(HealthChecker::None) => words.no_check.to_owned(),
         });
     }
-    // Only the owner of the service, the member that is responsible for it, receives the heartbeats. Other members
-    // don't know the exact time of the last heartbeat.
+    // Only the owner of the service receives the heartbeats. Other members don't know their exact times.
     let is_owner = api::members::is_owner(app, &service.key().name);
     let silent_ms = match slot.last_beat_ms() {
         // Only its own member hears a connected client, so the other members show the time since that member's pulse.

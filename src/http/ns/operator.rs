@@ -1,6 +1,5 @@
 //! Handles requests to `/v1/ns/operator`, which show the state of this node and change log levels and switches
-//! (`spec/operator-api.md` 1). Switches are settings for the whole cluster. Clients and probes also ask there whether
-//! the node works.
+//! (`spec/operator-api.md` 1). Clients and probes also ask there whether the node works.
 
 pub mod members;
 pub mod switches;

@@ -59,10 +59,10 @@ fn pulses_renew_claim_and_replace_reports() {
         (vec![(OTHER, sharing()), (OTHER, new())], 1, vec![], true),
         (vec![(OTHER, sharing()), (OTHER, Detour)], 1, vec![], true),
     ];
-    for (pulses, from_ms, claimants, are_pulses_counted) in cases {
+    for (pulses, from_ms, claimants, pulses_count) in cases {
         let registry = member(&pulses);
-        let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.are_pulses_counted());
-        assert_eq!(found, (from_ms, claimants, are_pulses_counted), "{pulses:?}");
+        let found = (silent_from_ms(&registry), registry.claimants(&key()), registry.pulses_count());
+        assert_eq!(found, (from_ms, claimants, pulses_count), "{pulses:?}");
     }
 }
 

@@ -23,8 +23,7 @@ pub(in crate::store) enum Current {
     Names(u64),
 }
 
-/// A data file of the log. `first` is the number of the first batch in it. A batch is a group of data that were written
-/// together.
+/// A data file of the log. `first` is the number of the first batch in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::store) struct Source {
     pub(in crate::store) first: u64,
@@ -32,19 +31,17 @@ pub(in crate::store) struct Source {
 }
 
 impl DataDir {
-    /// Returns the path of the file `tail`. It holds the number of the last batch (group of rows) that was stored
-    /// completely.
+    /// Returns the path of the file `tail`.
     pub(in crate::store) fn tail(&self) -> PathBuf {
         self.dir.join(TAIL)
     }
 
-    /// Returns the path of the log folder that begins with batch number `first`, for example `data/store-000058`.
+    /// Returns the path of the generation that begins with the batch `first`, for example `data/store-000058`.
     pub(in crate::store) fn generation(&self, first: u64) -> PathBuf {
         self.dir.join(layout::generation(first))
     }
 
-    /// The log is stored in folders with names such as `store-000058`, where 58 is the number of the first batch in the
-    /// folder. Returns these numbers in ascending order.
+    /// Returns the number of the first batch of each generation, in ascending order.
     pub(in crate::store) fn generations(&self) -> Result<Vec<u64>> {
         let unreadable = |error| {
             Error::Setup(format!(
@@ -64,7 +61,7 @@ impl DataDir {
         Ok(found)
     }
 
-    /// Returns the data file of the log folder that begins with batch number `first`. For batch 58, its path is
+    /// Returns the data file of the generation that begins with the batch `first`. For batch 58, its path is
     /// `data/store-000058/db`.
     pub(in crate::store) fn source(&self, first: u64) -> Source {
         Source { first, path: self.generation(first).join(DB_FILE) }

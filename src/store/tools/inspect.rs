@@ -35,7 +35,7 @@ pub struct Inspection {
     kinds: Counts,
     services: u64,
     namespaces: u64,
-    /// Number of the last batch in the store. A batch is a group of rows that were written together.
+    /// Number of the last batch in the store.
     sequence: u64,
     last_alive: Option<WallTime>,
     not_alive_for_ms: Option<u64>,

@@ -30,8 +30,7 @@ pub struct Verdict {
     rows: u64,
     /// Descriptions of all damaged or missing data. A starting node logs the same descriptions.
     damage: Vec<String>,
-    /// The damaged or missing batches (groups of rows), as ranges of their numbers. This list has at most
-    /// [`MAX_PLACES`] ranges.
+    /// The damaged or missing batches, as at most [`MAX_PLACES`] ranges of their numbers.
     places: Vec<Place>,
     /// True if `places` is incomplete, because it would be too long otherwise.
     more: bool,

@@ -21,15 +21,13 @@ use crate::store::{StoreError, codec, wal};
 /// the length of the key.
 #[derive(Debug, Default)]
 pub(super) struct Newest {
-    /// Maps the hash of each key to the number of the last batch that contains the key. The hash has 128 bits and
-    /// random seeds, so two keys practically never have the same hash.
+    /// The keys are hashes of 128 bits with random seeds, so two of them are practically never equal.
     batches: HashMap<(u64, u64), u64, foldhash::fast::FixedState>,
     hashers: [RandomState; 2],
 }
 
 impl Newest {
-    /// Reads the log in `folder`. For each key, remembers the number of the last batch (group of rows) that contains a
-    /// row with this key.
+    /// Reads the keys of the log in `folder`.
     pub(in crate::store) fn find(folder: &DataDir) -> Result<Self> {
         let mut newest = Self::default();
         wal::read(folder, &mut |batch, bytes| newest.note(batch, bytes))?;

@@ -14,12 +14,10 @@ use crate::error::Result;
 use crate::model::Row;
 use crate::store::{codec, targets};
 
-/// While the disk can't be written, rows wait in memory. Outdated ones among them are removed only when more than this
-/// many rows wait.
+/// Outdated rows are only dropped when more than this many are pending.
 const MIN_REPLACED_ROWS: usize = 10_000;
 
-/// Rows that wait in memory are written in one batch, unless they have more than this many bytes. The next rows then
-/// begin a new batch, because the size of a batch is limited.
+/// Beyond this many bytes, pending rows begin a new batch, because the size of a batch is limited.
 const MAX_BATCH_BYTES: usize = if cfg!(test) { 64 << 10 } else { 64 << 20 };
 
 /// Rows that haven't been written to the log yet, in encoded form and in the order in which they took effect.
@@ -33,8 +31,7 @@ pub(in crate::store) struct Pending {
     drop_replaced_above: usize,
 }
 
-/// Remembers which rows were waiting to be written at one moment, so that [`Pending::roll_back`] can remove all later
-/// ones. It consists of the size of the rows in bytes and their number.
+/// The size in bytes and the number of the pending rows at one moment. [`Pending::roll_back`] removes all later ones.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::store) struct Savepoint(usize, usize);
 
@@ -46,8 +43,7 @@ impl Savepoint {
 }
 
 impl Pending {
-    /// Returns all rows that are still to be written to disk, as one batch or several. There are several only if the
-    /// disk couldn't be written for a long time, because the size of a batch is limited.
+    /// Returns the rows as batches. There are several only if the disk couldn't be written for a long time.
     pub(in crate::store) fn batches(&self) -> impl Iterator<Item = &[u8]> {
         let ends = self.begins.iter().copied().chain([self.bytes.len()]);
         let batches = [0].into_iter().chain(self.begins.iter().copied()).zip(ends);
@@ -99,9 +95,8 @@ impl Pending {
         self.drop_replaced_above = 0;
     }
 
-    /// Drops all waiting rows that are outdated, because a newer row with the same key waits too. This limits the
-    /// memory while the disk can't be written. To save time, the work is done only when the number of rows has doubled
-    /// since the last time.
+    /// Drops each row for whose key a newer one is pending, which limits the memory while the disk can't be written. To
+    /// save time, this only happens when the number of rows has doubled.
     pub(in crate::store) fn drop_replaced(&mut self) {
         if self.rows <= self.drop_replaced_above.max(MIN_REPLACED_ROWS) {
             return;

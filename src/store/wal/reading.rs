@@ -14,7 +14,7 @@ use crate::store::datadir::{Current, DataDir, Source, explained};
 /// sled may move data within a file while nacre reads the file to verify it. One reading can therefore miss a batch
 /// that is there. So the file is read up to this many times, until one reading finds all batches.
 const READ_TRIES: u32 = 5;
-/// The report about a damaged log describes at most this many gaps in the data. It only counts the other gaps.
+/// The report about a damaged log describes at most this many gaps, and counts the others.
 const MAX_DESCRIBED: usize = 5;
 
 /// The result of reading a log: what it contains and what is damaged.

@@ -13,7 +13,7 @@
 
 use crate::model::format::Level;
 
-/// Every record (a part of a batch, as it is stored in sled's file) begins with these bytes.
+/// Every record begins with these bytes.
 pub(in crate::store) const MAGIC: [u8; 3] = [0xFF, 0xFE, 0xF9];
 /// Size of the header with which each stored record begins, in bytes.
 pub(in crate::store) const HEAD_BYTES: usize = 18;

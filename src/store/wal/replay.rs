@@ -20,8 +20,7 @@ const ROWS_PER_MESSAGE: usize = 1_000;
 pub(in crate::store) struct Replay {
     /// Decoded rows that haven't been sent yet. Another thread receives the rows and applies them.
     rows: Vec<Row>,
-    /// Number and size of all rows that have been read so far, including rows that are skipped because later ones
-    /// replace them.
+    /// Number and size of all rows that have been read so far, including the skipped ones.
     pub(in crate::store) totals: RowTotals,
     /// The number of the last batch that was read, or 0 before the first one.
     pub(in crate::store) last_batch: u64,
@@ -57,8 +56,7 @@ impl Replay {
         Ok(report)
     }
 
-    /// Decodes the rows of one batch. If `newest` is given, rows that a later batch replaces are skipped. If one row
-    /// can't be decoded, the whole batch is refused.
+    /// Decodes all rows of one batch or none. With `newest`, those that a later batch replaces are skipped.
     fn add_batch(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<(), StoreError> {
         let before = self.rows.len();
         let count = self.decode(batch, bytes, newest).inspect_err(|_| self.rows.truncate(before))?;
@@ -70,8 +68,7 @@ impl Replay {
         Ok(())
     }
 
-    /// Decodes the rows of one batch, except those that a later batch replaces. Returns the number of all its rows,
-    /// including the skipped ones.
+    /// Returns the number of all rows in the batch, including the skipped ones.
     fn decode(&mut self, batch: u64, bytes: &[u8], newest: Option<&Newest>) -> Result<usize, StoreError> {
         let mut count = 0;
         for row in codec::split(bytes) {

@@ -1,5 +1,5 @@
 //! Handles requests to `/v1/ns/operator/switches`, which show and change the switches (`spec/operator-api.md` 1.6 and
-//! 2). Switches are settings for the whole cluster that an operator can change while it runs.
+//! 2).
 
 use crate::api::members::change_switch;
 use crate::error::Result;
