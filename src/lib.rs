@@ -39,11 +39,18 @@
 /// instance that it had acknowledged, and its first answer is complete.
 ///
 /// Clients also publish, read and listen to *configurations*, which are texts. They take the same way as persistent
-/// instances: `api::configurations` makes a command, `consensus` agrees on it, and `commit` stores it. An import, a clone, a
+/// instances: `api::configurations` makes a command, a cluster agrees on it, and `commit` stores it. An import, a clone, a
 /// rollback or `nacre configs apply` changes several of them with one command, which becomes a *change set*. Beside its
 /// text for all clients, a configuration can have *variants* for some of them (`model::configuration::variant`).
 ///
+/// | nacre is used to | begin at |
+/// |---|---|
+/// | serve a small deployment | [`node`], and the five files below |
+/// | test how applications get through a restart | `node::kit` and `api::kit`, which the kits in `src/kits` talk to |
+/// | measure what persistence costs | [`measure`] |
+///
 /// ## Five files to read first
+/// [`guide::design`] defines their words.
 /// 1. `src/registry.rs`: the data in memory.
 /// 2. `src/commit.rs`: the one thread that changes them. It logs a change, applies it, and answers.
 /// 3. `src/store/wal.rs`: the write-ahead log, and which of its batches count after a crash.
@@ -81,9 +88,9 @@
 ///                                                                                Change -> health: timers for beats
 ///                                                                                       -> push -> subscribers, listeners
 ///                                                                                       -> cluster -> other nodes
-///                                                                                       -> journal -> alarms
+///                                                                                       -> journal, alarms
 ///  beat:       api -> registry (one atomic operation, never the disk)
-///  connected:  grpc -> api -> registry (a beat every 5 s for each instance of an open connection)
+///  connected:  grpc -> api -> registry (a beat every 5 s for each instance that a connection holds)
 ///  subscribe:  api -> push -> answer
 ///                      |
 ///                    commit -> store (HTTP only; later, without a sync of its own)
@@ -100,8 +107,8 @@
 ///    the request. If the owner already knows a later change of the instance, the request changes nothing.
 /// 4. The owner's answer contains a *fact*: the new state of the instance with its stamp. The first node merges the
 ///    fact into its own data before it answers the client. So the client finds its change on the node that it uses.
-/// 5. The owner sends the fact to all other members within 100 ms. If this message gets lost, the nodes find the
-///    difference when they next compare their data (`cluster::core::round`).
+/// 5. The owner sends the fact to all other members, by default within 100 ms. If this message gets lost, the nodes
+///    find the difference when they next compare their data (`cluster::core::round`).
 /// 6. If the owner can't be reached or can't store anything, the first node does steps 3 and 5 itself, with the same
 ///    stamp. The owner may still carry out the request later. Because of the equal stamp, this changes nothing.
 ///
@@ -114,21 +121,21 @@
 /// 4. While the client is connected, `api::instances::keeper` records a beat for the instance every 5 s and puts it
 ///    back if it is missing. What operators change lies on top of the registration and never replaces it
 ///    (`model::parts`). The other members hear nothing of these beats, and count this node's pulses (`registry::leases`).
-/// 5. When the connection ends, the instance stays registered for a while. The client connects again, to this node or
-///    to another one, and repeats its registration. This changes nothing, so no subscriber gets a new list.
+/// 5. When the connection ends, the instance stays registered for a while, unless its port shows that the process has
+///    ended. The client connects to any node and repeats its registration. So no subscriber gets a new list.
 ///
 /// ### A node restarts
-/// 1. `store` replays its log into the registry. At first all ephemeral instances count as healthy, and their clients
-///    get the full timeout to send the next beat or to connect again.
+/// 1. `commit::restore` replays the log into the registry. An ephemeral instance counts as healthy, unless the downtime
+///    was long or a single node has noted otherwise. Its client gets the full timeout to send a beat or to connect again.
 /// 2. `cluster` compares the data of this node with every member that it can reach. Both sides merge the differences.
-/// 3. The node accepts clients as soon as it has data. With a store it has them at once, and otherwise it waits for the
-///    data of another member. If all members say that they have no data, this is a new cluster.
+/// 3. A node with a store waits at most a second for the first comparison, and then serves its clients. One without data
+///    is only ready when a member has sent some, or when all have said that they have none, as in a new cluster.
 /// 4. `health` removes an instance if no node has received a beat from its client within the timeout. If some node did
 ///    receive one, that node reverses the removal.
 ///
 /// ### A persistent instance is registered
-/// 1. `api` creates the same command as for an ephemeral instance. But all nodes have to agree on it, so it goes to
-///    `consensus`.
+/// 1. `api` creates the same command as for an ephemeral instance. A single node passes it to `commit`. The members of a
+///    cluster have to agree on it, so there it goes to `consensus`.
 /// 2. The leader of the Raft group appends the command to its log, and so do the followers. The command is agreed on
 ///    when a majority has it on disk.
 /// 3. Every node then passes the command to its own `commit`, together with its index in the Raft log.
@@ -167,20 +174,20 @@
 /// | [`client`] | how the commands talk to a server: its URL, the login, whole lists |
 /// | [`measure`] | tests and measures nacre or Nacos from outside: `load`, `drill`, `bench`, and their load generator |
 /// | [`cli`] | the program: reads the command line, and has one module for each of the other commands |
-/// | [`compat`] | what only the Rust paths and items of earlier releases need; nothing imports it |
+/// | [`compat`] | what only the Rust paths and items of earlier releases need; the program calls none of it |
 /// | [`guide`] | no code, but guides for people who run nacre |
 /// | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
 ///
 /// ## What is always true
-/// [`guide::design`] has the promises behind these rules, their reasons, and the words of the code.
+/// [`guide::design`] has the promises behind these rules, and their reasons.
 ///
-/// - A change is only visible and acknowledged after it is as durable as the configuration demands. There is one
-///   exception: while the store is broken, changes of the health of instances still take effect, and are stored later.
+/// - A change is only visible and acknowledged after it is as durable as the configuration demands. While the store is
+///   broken, what the node observes itself or has from other members still takes effect, and is stored later.
 /// - A use case takes a value that only `api::admit` makes, so no transport can leave out the check.
 /// - A transport has no command, and reaches the registry, the committer and the cluster only through `api`. The routes
 ///   between members are the exception. [`guide::contributing`] shows how to add to each layer.
 /// - A member that is not fit says so, and sends its clients away if it knows of a fit one (`api::fitness`).
-/// - Only `commit` changes the registry or appends to the store.
+/// - In a running node, only `commit` applies rows to the registry or appends them to the store.
 /// - A running node changes files in its data folder only through `store::datadir`, and only while that folder is its own.
 /// - A beat never touches the disk. A list that many clients ask for in the same way is built only once for each state
 ///   of its service.
@@ -189,7 +196,7 @@
 /// - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
 /// - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
 /// - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
-/// - The disk always has room for the next compaction (`store::budget`).
+/// - The node only grows while its disk has room for the next compaction (`store::budget`).
 /// - The journal holds up no request, and says so where it doesn't know the past (`journal`).
 /// - Damaged data are always reported, and kept until an operator removes them.
 ///
