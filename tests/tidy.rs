@@ -121,7 +121,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("measure", &["client", "settings::span"]),
     ("measure::loadgen", &["client::endpoint", "grpc::payload", "outbound"]),
     ("measure::bench", &["settings::span", "grpc::payload"]),
-    ("cli", &["client", "measure", "settings", "webhook", "node", "telemetry", "store::tools"]),
+    ("cli", &["measure", "settings", "webhook", "node", "telemetry", "store::tools"]),
     ("cli::user", &["settings", "node", "auth", "outside", "registry", "store::tools"]),
     ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress"]),
     (
@@ -174,10 +174,10 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
             "cluster::peer",
             "health::checks::http",
             "measure",
-            "client::endpoint",
+            "client",
         ],
     ),
-    ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "measure", "client::endpoint"]),
+    ("hyper_util", &["http", "grpc", "cluster::peer", "health::checks::http", "measure"]),
     ("http_body_util", &["http", "cluster::peer", "health::checks::http", "measure::bench"]),
     (
         "tokio_rustls",

@@ -115,8 +115,8 @@ fn files(dir: &DataDir) -> impl DoubleEndedIterator<Item = Name> + use<> {
     dir.find(NEW_PASSWORD).into_iter().filter(|name| name.as_ref().extension().is_none())
 }
 
-/// Sets the passwords that [`set_password`] has left in the data folder, the oldest first. While authentication is off,
-/// this has to wait. If a change fails because of the disk or the cluster, the rest is kept for the next time.
+/// Sets the passwords that [`leave_password`] has left in the data folder, the oldest first. While authentication is
+/// off, this has to wait. If a change fails because of the disk or the cluster, the rest is kept for the next time.
 pub(super) async fn apply(config: &Parsed, app: &App) {
     if !config.has_logins() {
         return;

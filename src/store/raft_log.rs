@@ -164,8 +164,7 @@ impl RaftLog {
     /// write fails.
     ///
     /// # Errors
-    /// The reason why the write failed. No later update becomes durable before [`rewrite`](Self::rewrite) has
-    /// succeeded.
+    /// The reason why the write failed. No later update is durable until [`try_rewrite`](Self::try_rewrite) succeeds.
     pub(crate) fn try_write(&mut self, update: RaftLogUpdate) -> Result<(), StoreError> {
         let has_records = !update.records.is_empty();
         let removed = update.remove;
@@ -204,12 +203,12 @@ impl RaftLog {
         self.disk.is_some()
     }
 
-    /// Whether a write has failed and [`rewrite`](Self::rewrite) hasn't succeeded since.
+    /// Whether a write has failed and [`try_rewrite`](Self::try_rewrite) hasn't succeeded since.
     pub fn has_failed(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| !disk.log.is_writable())
     }
 
-    /// Makes all writes fail until [`rewrite`](Self::rewrite) is called.
+    /// Makes all writes fail until [`try_rewrite`](Self::try_rewrite) is called.
     #[cfg(test)]
     pub(crate) fn break_disk(&mut self) {
         self.disk.as_mut().unwrap().log.fail();

@@ -113,7 +113,7 @@ impl Store {
     }
 
     /// Whether the log should be rewritten, because it has too many outdated rows or files. `rows` returns the number
-    /// of valid rows. If the answer is true, call [`compact`](Self::compact) with all valid rows.
+    /// of valid rows. If the answer is true, call [`try_compact`](Self::try_compact) with all valid rows.
     ///
     /// Call this regularly, also during a compaction, because it measures the room on the disk.
     pub fn is_compaction_due(&mut self, rows: impl Fn() -> u64) -> bool {
@@ -154,7 +154,7 @@ impl Store {
 
     /// Performs one step of a compaction: copies the next rows from `rows` to a new file. `rows` are all valid rows of
     /// the node. Returns true when the last one has been copied. Another thread then verifies the copy, and a later
-    /// [`tick`](Self::tick) removes the older files.
+    /// [`try_tick`](Self::try_tick) removes the older files.
     ///
     /// # Errors
     /// After a failed write, the compaction is given up, and the older files remain in use.
@@ -166,7 +166,7 @@ impl Store {
         })
     }
 
-    /// Whether a compaction is under way, so that [`tick`](Self::tick) should be called more often.
+    /// Whether a compaction is under way, so that [`try_tick`](Self::try_tick) should be called more often.
     pub(crate) fn is_compacting(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| disk.compactor.phase.is_some())
     }
