@@ -1,4 +1,4 @@
-//! Sends the requests of `nacre configs`, `journal`, `migrate` and `drill --watch`, and logs in for them.
+//! Lets the commands of the program talk to a server: finds it, logs in, and sends their requests.
 //!
 //! A [`Client`] first looks for the server. It takes the first address of the host that answers, and stays with it,
 //! because a token or a plan may only be valid on one member. If the URL has no path, it tries `/nacos` and then none.

@@ -189,7 +189,7 @@ impl Store {
     /// A folder of format 1 is converted first.
     ///
     /// Damage is no error: the report describes it, and all rows that are still readable are passed on. The store
-    /// accepts no writes until [`try_start_generation`](Self::try_start_generation) has been called.
+    /// accepts no writes until [`start_generation`](Self::start_generation) has been called.
     ///
     /// # Errors
     /// [`Error::Setup`] when the folder can't be used, another process uses it, or a later version of nacre wrote it.
@@ -339,8 +339,8 @@ impl Store {
     }
 
     /// Keeps `rows` in memory and returns at once. They are written together with the next batch or at the next
-    /// [`try_tick`](Self::try_tick). If the process crashes before that, they are lost. After a failed write, they wait
-    /// in memory until the store works again.
+    /// [`tick`](Self::tick). If the process crashes before that, they are lost. After a failed write, they wait in
+    /// memory until the store works again.
     ///
     /// # Errors
     /// [`Error::Limit`] when a row is too large. None of `rows` is added then.

@@ -18,8 +18,7 @@ pub struct ClusterTime {
 }
 
 impl ClusterTime {
-    /// Creates the clock of `node`. It is `ahead_ms` ahead of the system clock, because it adopts the later times of
-    /// peers.
+    /// Creates the clock of `node`. It is `ahead_ms` ahead of the system clock, by the later times of peers.
     pub(super) fn ahead_by(node: u32, ahead_ms: u64) -> Self {
         Self::showing(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
     }

@@ -73,8 +73,7 @@ enum LoggedCommand {
     CleanService(ServiceKey),
     UpdateCluster(ClusterKey, ClusterSettings),
     Switch(Switch),
-    /// All switches as JSON. So nodes with different versions of nacre can exchange them, even if one version has more
-    /// switches.
+    /// All switches as JSON. So members can exchange them even if one release has more switches.
     AllSwitches(String),
     Label(LabelChange),
     Account(AccountChange),

@@ -83,7 +83,7 @@ impl Grpc {
         self.instances.note_overdue(&overdue, reading_since_ms);
     }
 
-    /// Some libraries only repeat a refused registration on a new connection, so this closes theirs when a kit has ended the refusals.
+    /// Some libraries only repeat a refused registration on a new connection, so this closes theirs after a `heal`.
     fn close_refused_clients(&self) {
         if self.app.state().faults.is_refusing() {
             return;

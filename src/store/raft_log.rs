@@ -203,7 +203,7 @@ impl RaftLog {
         self.disk.is_some()
     }
 
-    /// Whether a write has failed and [`try_rewrite`](Self::try_rewrite) hasn't succeeded since.
+    /// Whether a write has failed and [`rewrite`](Self::rewrite) hasn't succeeded since.
     pub fn has_failed(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| !disk.log.is_writable())
     }

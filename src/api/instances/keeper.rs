@@ -262,8 +262,8 @@ impl Keeper {
     }
 
     /// Begins to replace all instances that a connection has registered for a service by `instances`, which come from
-    /// [`by_address`]. `enqueue` gets the command. If it succeeds, the caller must
-    /// [`settle_replaced`](Self::settle_replaced) the registration. Returns `None` if the connection has ended.
+    /// [`by_address`]. `enqueue` gets the command. If it succeeds, call [`settle_replaced`](Self::settle_replaced) with
+    /// its outcome. Returns `None` if the connection has ended.
     pub fn register<T>(
         &mut self,
         connection: u64,

@@ -113,7 +113,7 @@ impl Store {
     }
 
     /// Whether the log should be rewritten, because it has too many outdated rows or files. `rows` returns the number
-    /// of valid rows. If the answer is true, call [`try_compact`](Self::try_compact) with all valid rows.
+    /// of valid rows. If the answer is true, call [`compact`](Self::compact) with all valid rows.
     ///
     /// Call this regularly, also during a compaction, because it measures the room on the disk.
     pub fn is_compaction_due(&mut self, rows: impl Fn() -> u64) -> bool {

@@ -1,5 +1,4 @@
-//! Handles requests to `/v1/ns/operator/switches`, which show and change the switches (`spec/operator-api.md` 1.6 and
-//! 2).
+//! Handles `/v1/ns/operator/switches`, which shows and changes the switches (`spec/operator-api.md` 1.6 and 2).
 
 use crate::api::members::change_switch;
 use crate::error::Result;
