@@ -90,8 +90,7 @@ use spellings::Spellings;
 /// Hash tables with a smaller capacity than this never shrink, because that would save hardly any memory.
 const MIN_CAPACITY: usize = 128;
 
-/// Returns the capacity to which a hash table should shrink after a removal. `len` is the number of entries that are
-/// left.
+/// Returns the capacity to which a hash table should shrink after a removal that has left `len` entries.
 ///
 /// Hash tables don't shrink by themselves, and shrinking moves every entry. So a table shrinks only when seven of eight
 /// places are free, and then it keeps room for twice its entries. This way, removals stay cheap on average, and a table
@@ -531,8 +530,7 @@ impl Registry {
         Some(Change::Removed { service, slot, cause: Cause::Request })
     }
 
-    /// Runs `change`, which changes the settings of a service, and then updates the number of settings that are stored
-    /// on disk.
+    /// Runs `change` on the settings of a service, and keeps the number of their rows up to date.
     fn configure(&self, service: &Service, change: impl FnOnce(&Service)) {
         let before = service.settings_row_count();
         change(service);

@@ -41,22 +41,17 @@ const HAS_LIST: u8 = b'L';
 pub(in crate::store) struct Checkpoint {
     /// Number of the last batch that was synced.
     pub(in crate::store) batch: u64,
-    /// After a restart or a failed write, the log continues in a new file. This is the number of the first batch in
-    /// that file. The older files may contain failed batches with this number or a higher one, which are ignored.
+    /// The first batch after the last restart or failed write. Older files may have failed ones from here on.
     pub(in crate::store) cut: u64,
-    /// Number of rows that the node held in memory when this checkpoint was written. The next start uses the number
-    /// only as an estimate.
+    /// Number of rows in the registry. The next start only uses it as an estimate.
     pub(in crate::store) rows: u64,
-    /// Number of rows in the log, including outdated ones that later rows replace. It may be off by the rows of one
-    /// batch.
+    /// Number of rows in the log, including replaced ones. It may be off by the rows of one batch.
     pub(in crate::store) logged_rows: u64,
     /// When the node last noted that it was running, in Unix milliseconds.
     pub(in crate::store) alive_ms: u64,
-    /// The last time at which the disk contained all rows of the node, in Unix milliseconds. While writes to the disk
-    /// fail, this time stays the same.
+    /// When the disk last had all rows of the node, in Unix milliseconds. It stays the same while writes fail.
     pub(in crate::store) complete_ms: u64,
-    /// All nodes of a cluster share a clock. This is the number of milliseconds by which the shared clock was ahead of
-    /// this machine's clock when this checkpoint was written.
+    /// The lead of the cluster's clock over that of this machine, in milliseconds.
     pub(in crate::store) ahead_ms: u64,
     /// Whether the node ran on after `alive_ms`, instead of closing the store.
     pub(in crate::store) is_running: bool,
@@ -154,8 +149,7 @@ impl Tail {
         Some(u128::from_le_bytes(bytes))
     }
 
-    /// Writes `checkpoint` to the older one of the two slots in the file, without waiting for the disk. A file that
-    /// [is overwritten](Self::is_overwritten) stays as it is.
+    /// Writes `checkpoint` to the older slot without a sync, unless the file [is overwritten](Self::is_overwritten).
     pub(in crate::store) fn write(&self, checkpoint: &Checkpoint) -> io::Result<()> {
         if self.is_overwritten() {
             return Ok(());

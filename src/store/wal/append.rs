@@ -12,8 +12,7 @@ use crate::store::datadir::layout;
 use crate::store::{StoreError, targets};
 
 impl Wal {
-    /// Adds `batches` to the buffer of the database: either all of them or none. A crash can lose them until
-    /// [`flush`](Self::flush) or [`sync`](Self::sync) has been called.
+    /// Adds all `batches` or none to sled's buffer. A kill loses them until they are [flushed](Self::flush).
     pub(in crate::store) fn append<'b>(
         &mut self,
         batches: impl IntoIterator<Item = &'b [u8]>,
