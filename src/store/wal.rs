@@ -410,7 +410,7 @@ fn take_folder(folder: &DataDir) -> Result<(Lock, Arc<Fence>)> {
     Ok((lock, fence))
 }
 
-/// Ends the series of backups if the log is new or damaged. They may have data that it lacks, so no rotation may take them.
+/// Ends the series of backups if the log is new or damaged, so that no rotation removes data that the log lacks.
 fn disown_fuller_backups(folder: &DataDir, found: &WalReport) {
     if (found.created || !found.damage.is_empty())
         && let Err(error) = folder.remove(BACKUP_SERIES)

@@ -85,7 +85,7 @@ pub(in crate::store) enum ReadError {
 }
 
 impl Reader {
-    /// Searches the files in `sources` for records, in the order of the log. A missing file counts as empty.
+    /// Searches `sources` for records. They must be in the order of the log, and a missing file counts as empty.
     ///
     /// After a failed write, the log continues in a new file, where the next batch gets the number of the failed one.
     /// So batches in the old file count only if their numbers are lower than `cut`, the first batch number of the new
