@@ -350,6 +350,14 @@ impl Push {
         !has_changed && self.0.streams.has_delivered(service) && self.state().has_delivered(service)
     }
 
+    /// Returns the number of services whose latest change is still to be sent to subscribers.
+    pub(crate) fn pending_count(&self) -> usize {
+        let mut pending = self.0.streams.pending();
+        pending.extend(self.0.changed.lock().iter().cloned());
+        pending.extend(self.state().deferred());
+        pending.len()
+    }
+
     /// Returns the numbers that the API and the metrics show about pushes. Only `subscriptions` leaves out gRPC.
     pub fn counters(&self) -> Counters {
         self.0.streams.deliveries.counters_with(self.state().counters())

@@ -46,6 +46,7 @@ use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::registry::Usage;
 use crate::settings::ConfigurationSettings;
+use crate::telemetry::daily::DailyCounter;
 
 /// How many client addresses may wait for a thread that packs or unpacks their large texts.
 const MAX_WAITING: usize = 4096;
@@ -53,6 +54,10 @@ const MAX_WAITING: usize = 4096;
 /// What the use cases of configurations share.
 pub(crate) struct Shared {
     pub(crate) settings: ConfigurationSettings,
+    /// How often clients have read a configuration at this node, or have heard that it doesn't exist.
+    pub(crate) reads: DailyCounter,
+    /// How many configurations have been published through this node.
+    pub(crate) publications: DailyCounter,
     /// The bytes that publications under way will add.
     promised_bytes: AtomicUsize,
     pruner: prune::Pruner,
@@ -70,6 +75,8 @@ impl Shared {
     pub(super) fn new(settings: ConfigurationSettings) -> Self {
         Self {
             settings,
+            reads: DailyCounter::default(),
+            publications: DailyCounter::default(),
             promised_bytes: AtomicUsize::new(0),
             pruner: prune::Pruner::default(),
             storing: Mutex::default(),
@@ -151,10 +158,16 @@ pub(crate) fn read(
             table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
         }
     })
-    .inspect(|found| app.state().alarms.misses.note_read(key, asker, admitted.user(), found.is_some()))
+    .inspect(|found| note_read(app, admitted, asker, key, found.is_some()))
 }
 
-/// Returns the same as [`read`] without a tag if the node is current, and that wouldn't fail or find nothing.
+#[inline]
+fn note_read(app: &App, admitted: &Admitted, asker: Asker<'_>, key: &Key, is_found: bool) {
+    shared(app).reads.add(1);
+    app.state().alarms.misses.note_read(key, asker, admitted.user(), is_found);
+}
+
+/// Returns the same as [`read`] without a tag if the node is current, and that would find a small text.
 #[inline]
 pub(crate) fn read_at_once(
     app: &App,
@@ -164,7 +177,8 @@ pub(crate) fn read_at_once(
 ) -> Option<Arc<Configuration>> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
     let found = is_at_once.then(|| app.registry.configurations().visible(key, reader))?;
-    found.inspect(|_| app.state().alarms.misses.note_read(key, Asker { address, app: "" }, admitted.user(), true))
+    let small = found.filter(|found| found.content.text.size() <= texts::SMALL_BYTES);
+    small.inspect(|_| note_read(app, admitted, Asker { address, app: "" }, key, true))
 }
 
 /// Returns the current text of a key, whatever variants it has.

@@ -3,20 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::checks::params::CheckType;
-use crate::telemetry::daily::Daily;
+use crate::telemetry::daily::DailyCounter;
 
 /// Counters of the health checks. Any thread can read them at any time.
 #[derive(Debug, Default)]
 pub struct HealthCounters {
     paused_ms: AtomicU64,
-    checks: [Checked; 3],
+    checks: [DailyCounter; 3],
     skipped_checks: AtomicU64,
-}
-
-#[derive(Debug, Default)]
-struct Checked {
-    total: AtomicU64,
-    today: Daily,
 }
 
 impl HealthCounters {
@@ -27,12 +21,12 @@ impl HealthCounters {
 
     /// Returns the number of finished checks of this type since the start, successful or not.
     pub fn checks(&self, kind: CheckType) -> u64 {
-        self.of(kind).total.load(Ordering::Relaxed)
+        self.of(kind).total()
     }
 
     /// Returns the number of finished checks of this type since midnight, local time.
     pub fn checks_today(&self, kind: CheckType) -> u64 {
-        self.of(kind).today.since_midnight(self.checks(kind))
+        self.of(kind).today()
     }
 
     /// Returns the number of checks that were left out because the address of the instance is not allowed.
@@ -50,13 +44,13 @@ impl HealthCounters {
 
     pub(super) fn count_check(&self, kind: CheckType) {
         let checked = self.of(kind);
-        // Call `since_midnight` after every check, because it only notices a new day when it is called. Otherwise the
+        // Call `today` after every check, because it only notices a new day when it is called. Otherwise the
         // last checks of a day would count for the next day.
-        let total = checked.total.fetch_add(1, Ordering::Relaxed) + 1;
-        checked.today.since_midnight(total);
+        checked.add(1);
+        checked.today();
     }
 
-    fn of(&self, kind: CheckType) -> &Checked {
+    fn of(&self, kind: CheckType) -> &DailyCounter {
         let [tcp, http, mysql] = &self.checks;
         match kind {
             CheckType::Tcp => tcp,

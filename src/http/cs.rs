@@ -21,7 +21,7 @@ use super::params::Params;
 use super::proxied::{self, FORWARDED_FOR};
 use super::reply::Reply;
 use crate::api::configurations::publish::{self, Publication, Publisher};
-use crate::api::configurations::texts::{self, Form, SMALL_BYTES};
+use crate::api::configurations::texts::{self, Form};
 use crate::api::misses::Asker;
 use crate::api::{App, configurations};
 use crate::error::Result;
@@ -148,7 +148,6 @@ pub(super) fn read_then(
     if tag.is_none()
         && let Some(found) =
             configurations::read_at_once(call.app, (&*call.admitted()?, call.peer), &key, || reader(call))
-        && found.content.text.size() <= SMALL_BYTES
     {
         return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
     }

@@ -81,9 +81,20 @@ impl Identity {
 #[derive(Default)]
 pub(crate) struct Listeners {
     index: Mutex<Index>,
+    /// All listeners by their numbers, also those without a key.
+    open: Mutex<HashMap<u64, Arc<Shared>>>,
     next_number: AtomicU64,
     /// How many times a listener was woken for a key.
     pub(crate) notifications: AtomicU64,
+}
+
+/// How many listeners a node has at one moment, and how far it is behind with them.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Census {
+    pub(crate) long_polls: u64,
+    pub(crate) connections: u64,
+    /// The notifications that are still to be sent or answered.
+    pub(crate) pending: u64,
 }
 
 #[derive(Default)]
@@ -134,7 +145,20 @@ pub(crate) struct Listener {
 impl Listeners {
     pub(crate) fn open(self: &Arc<Self>, identity: Identity) -> Listener {
         let shared = Arc::new(Shared { identity, opened: Instant::now(), state: Mutex::default() });
-        Listener { all: Arc::clone(self), number: self.next_number.fetch_add(1, Ordering::Relaxed), shared }
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        self.open.lock().insert(number, Arc::clone(&shared));
+        Listener { all: Arc::clone(self), number, shared }
+    }
+
+    pub(crate) fn census(&self) -> Census {
+        let listeners: Vec<Arc<Shared>> = self.open.lock().values().cloned().collect();
+        let mut census = Census::default();
+        for listener in listeners {
+            *(if listener.identity.is_poll { &mut census.long_polls } else { &mut census.connections }) += 1;
+            let State { due, unanswered, .. } = &*listener.state.lock();
+            census.pending += (due.len() + unanswered.keys().filter(|watch| !due.contains(watch)).count()) as u64;
+        }
+        census
     }
 
     /// Wakes the listeners of the configurations that have changed.
@@ -388,6 +412,7 @@ impl Drop for Listener {
     fn drop(&mut self) {
         let watches: Vec<Watch> = self.shared.state.lock().md5s.keys().cloned().collect();
         self.remove(&watches);
+        self.all.open.lock().remove(&self.number);
     }
 }
 

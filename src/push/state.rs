@@ -271,6 +271,11 @@ impl State {
         self.subscriptions.sweep(now_ms, life_ms, ended);
     }
 
+    /// Returns the services whose latest change waits for the end of a pause.
+    pub(super) fn deferred(&self) -> impl Iterator<Item = ServiceKey> {
+        self.throttle.deferred()
+    }
+
     /// Returns the numbers that the API and the metrics show about datagrams and subscriptions.
     pub fn counters(&self) -> Counters {
         Counters {

@@ -347,6 +347,13 @@ impl Streams {
         !has_changes && state.throttle.is_empty() && state.new.is_empty() && state.withheld.is_empty()
     }
 
+    /// Returns the services whose latest change is not in the outboxes yet.
+    pub(super) fn pending(&self) -> HashSet<ServiceKey> {
+        let mut pending = self.changed.lock().clone();
+        pending.extend(self.state.lock().throttle.deferred());
+        pending
+    }
+
     /// Whether all subscribers of `service` have acknowledged a list with its latest change. The answer to a
     /// subscription doesn't count, because a Java client may ignore it.
     pub(super) fn has_delivered(&self, service: &ServiceKey) -> bool {

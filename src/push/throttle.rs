@@ -56,6 +56,11 @@ impl Throttle {
         self.pauses.get(service).is_some_and(|pause| pause.changed)
     }
 
+    /// Returns the services whose changes wait for the end of a pause.
+    pub(super) fn deferred(&self) -> impl Iterator<Item = ServiceKey> {
+        self.pauses.iter().filter(|(_, pause)| pause.changed).map(|(service, _)| service.clone())
+    }
+
     /// Whether no service is in a pause.
     pub(super) fn is_empty(&self) -> bool {
         self.pauses.is_empty()

@@ -1,6 +1,8 @@
 //! Counts the events since local midnight, for metrics that start again every day as in Nacos (`spec/operator-api.md`
 //! 8).
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use jiff::Zoned;
 use jiff::civil::Date;
 use parking_lot::Mutex;
@@ -31,16 +33,46 @@ impl Daily {
     }
 
     fn on(&self, day: Date, total: u64) -> u64 {
-        let mut today = self.0.lock();
-        if today.day.replace(day) != Some(day) {
-            today.at_midnight = today.last;
+        self.0.lock().count(day, total)
+    }
+}
+
+impl Today {
+    fn count(&mut self, day: Date, total: u64) -> u64 {
+        if self.day.replace(day) != Some(day) {
+            self.at_midnight = self.last;
         }
-        if total < today.last {
+        if total < self.last {
             // The counter was reset to 0 today, so it has only counted events of today.
-            today.at_midnight = 0;
+            self.at_midnight = 0;
         }
-        today.last = total;
-        total - today.at_midnight
+        self.last = total;
+        total - self.at_midnight
+    }
+}
+
+/// Counts events since the start of the node, and knows how many of them happened today.
+#[derive(Debug, Default)]
+pub(crate) struct DailyCounter {
+    total: AtomicU64,
+    today: Daily,
+}
+
+impl DailyCounter {
+    #[inline]
+    pub(crate) fn add(&self, events: usize) {
+        self.total.fetch_add(events as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn total(&self) -> u64 {
+        self.total.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of events since midnight. Call this regularly, for the reason that [`Daily`] gives.
+    pub(crate) fn today(&self) -> u64 {
+        // The total is read under the lock, because one that arrives late would look like a reset.
+        let mut today = self.today.0.lock();
+        today.count(Zoned::now().date(), self.total())
     }
 }
 

@@ -10,10 +10,11 @@ use openmetrics_parser::{PrometheusType, PrometheusValue};
 
 use crate::abilities::lacks_proc;
 use crate::client::Client;
+use crate::cluster::trio::Trio;
 use crate::requests::Requests;
 use crate::second::failed_start;
 use crate::server::{Server, free_port};
-use crate::wait::wait_for_ok;
+use crate::wait::{wait_for_ok, wait_for_value};
 
 const PAGE: &str = "/nacos/actuator/prometheus";
 /// Properties that enable the page.
@@ -75,7 +76,7 @@ impl Page {
         found.unwrap_or_else(|| panic!("no {name} in {:#?}", self.figures.keys().collect::<Vec<_>>()))
     }
 
-    fn monitor(&self, module: &str, name: &str) -> f64 {
+    pub(crate) fn monitor(&self, module: &str, name: &str) -> f64 {
         self.get(&format!("nacos_monitor{{module=\"{module}\",name=\"{name}\"}}"))
     }
 
@@ -113,8 +114,10 @@ fn all_metrics_of_the_nacos_dashboards_have_plausible_values() {
     let page = Page::read(&mut client, PAGE);
     for (name, value) in [
         ("mysqlhealthCheck", 0.0),
+        ("mysqlHealthCheck", 0.0),
         ("httpHealthCheck", 0.0),
         ("tcpHealthCheck", 0.0),
+        ("pushPendingTaskCount", 0.0),
         ("serviceCount", 1.0),
         ("domCount", 1.0),
         ("ipCount", 2.0),
@@ -168,6 +171,19 @@ fn all_metrics_of_the_nacos_dashboards_have_plausible_values() {
         let value = page.get(name);
         assert!((least..=most).contains(&value), "{name} is {value}");
     }
+}
+
+#[test]
+fn the_leader_status_is_the_role_in_raft() {
+    let (mut trio, patience) = (Trio::start(OPENED), Duration::from_secs(60));
+    let status = |server: &Server| Page::of(server).monitor("naming", "leaderStatus") as u8;
+    wait_for_value(patience, "one leader", vec![0, 0, 1], || {
+        let mut all: Vec<u8> = trio.servers.iter().map(status).collect();
+        all.sort_unstable();
+        all
+    });
+    trio.kill9(&[0, 1]);
+    wait_for_value(patience, "no leader", 2, || status(&trio.servers[2]));
 }
 
 #[test]

@@ -244,6 +244,11 @@ pub(super) async fn commit(
         prune::forget(app, new.iter().map(|(id, ..)| *id).collect()).await;
     }
     let outcome = outcome?;
+    shared(app).publications.add(match &outcome {
+        Outcome::Done | Outcome::Applied(_) => drafts.len(),
+        Outcome::Taken(skipped) if condition == Condition::Skip => drafts.len().saturating_sub(skipped.len()),
+        _ => 0,
+    });
     // The history gives way afterwards, because a refused publication must change nothing.
     prune::make_room(app, if matches!(outcome, Outcome::Outdated(_)) { 0 } else { sender.unpaid }).await;
     Ok(outcome)

@@ -3,16 +3,17 @@
 
 use super::NodeMetrics;
 use crate::health::checks::params::CheckType;
+use crate::push::listeners::Census;
 use crate::telemetry::host;
 use crate::telemetry::page::Page;
 use crate::telemetry::process;
 
-/// Metrics of the configuration service, which nacre doesn't have. They are always 0, but some dashboards use them to
-/// count the nodes.
-const CONFIG: [&str; 6] = ["getConfig", "publish", "longPolling", "configCount", "notifyTask", "dumpTask"];
-
 pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
-    monitor(metrics, page);
+    let listeners = metrics.push.listeners().census();
+    monitor(metrics, &listeners, page);
+    page.gauge("nacos_config_subscriber", "Listeners of configurations: v1 for long polls, v2 for gRPC connections.")
+        .count(&[("version", "v1")], listeners.long_polls)
+        .count(&[("version", "v2")], listeners.connections);
     show_process(metrics.commit.status().failures(), &metrics.process.read(), page);
 }
 
@@ -27,7 +28,7 @@ pub(super) fn show_process(failures: u64, seen: &process::ProcessUsage, page: &m
     jvm(seen, page);
 }
 
-fn monitor(metrics: &NodeMetrics, page: &mut Page) {
+fn monitor(metrics: &NodeMetrics, listeners: &Census, page: &mut Page) {
     let registry = &metrics.registry;
     let (services, instances) = (registry.service_count() as f64, registry.instance_count() as f64);
     let checks = |kind| metrics.health.checks_today(kind) as f64;
@@ -35,6 +36,8 @@ fn monitor(metrics: &NodeMetrics, page: &mut Page) {
     let pushes = metrics.push.counters();
     let naming = [
         ("mysqlhealthCheck", checks(CheckType::Mysql)),
+        // Nacos 2 has this spelling, and the dashboards only find this one.
+        ("mysqlHealthCheck", checks(CheckType::Mysql)),
         ("httpHealthCheck", checks(CheckType::Http)),
         ("tcpHealthCheck", checks(CheckType::Tcp)),
         ("serviceCount", services),
@@ -48,16 +51,37 @@ fn monitor(metrics: &NodeMetrics, page: &mut Page) {
         // Like Nacos, count every push (a message about a changed service) as failed until it is acknowledged
         // (`spec/push.md` 5).
         ("failedPush", (pushes.given_up + pushes.awaited) as f64),
-        ("leaderStatus", 0.0),
+        ("pushPendingTaskCount", metrics.push.pending_count() as f64),
+        ("leaderStatus", leader_status(metrics)),
+    ];
+    let configurations = &metrics.state.configurations;
+    let config = [
+        ("getConfig", configurations.reads.today()),
+        ("publish", configurations.publications.today()),
+        ("longPolling", listeners.long_polls),
+        ("configCount", registry.configurations().usage().current as u64),
+        ("notifyClientTask", listeners.pending),
+        // These are the lengths of two queues, for telling peers and for writing a cache. A node has neither.
+        ("notifyTask", 0),
+        ("dumpTask", 0),
     ];
     let mut monitor =
-        page.gauge("nacos_monitor", "Counters of Nacos. Checks and pushes count from midnight, and costs are in ms.");
+        page.gauge("nacos_monitor", "Counters of Nacos. Events count from midnight, and costs are in ms.");
     for (name, value) in naming {
         monitor.put(&[("module", "naming"), ("name", name)], value);
     }
     monitor.count(&[("module", "core"), ("name", "longConnection")], metrics.grpc_server.stats().open as u64);
-    for name in CONFIG {
-        monitor.put(&[("module", "config"), ("name", name)], 0.0);
+    for (name, value) in config {
+        monitor.count(&[("module", "config"), ("name", name)], value);
+    }
+}
+
+/// Returns the number by which Nacos names a role in Raft: 1 for the leader, 2 without a leader, and otherwise 0.
+fn leader_status(metrics: &NodeMetrics) -> f64 {
+    match &metrics.group {
+        Some(group) if !group.has_leader() => 2.0,
+        Some(group) if group.state().is_some_and(|state| state.is_leader) => 1.0,
+        _ => 0.0,
     }
 }
 

@@ -20,6 +20,9 @@ pub(in crate::node) async fn keep_history(metrics: Arc<NodeMetrics>) {
         let open = metrics.grpc_server.stats().open;
         metrics.console.history.connections.add(Point { at_ms: sample.at_ms, value: open as f64 });
         metrics.console.history.add(sample);
+        // These counters only notice midnight when they are read.
+        metrics.state.configurations.reads.today();
+        metrics.state.configurations.publications.today();
     }
 }
 

@@ -56,7 +56,9 @@ fn changes_within_the_pause_come_together() {
     world.change("g@@a", 2.0);
     world.change("g@@a", 3.0);
     assert_eq!(world.offers(&client, 1_499), [""; 0]);
+    assert_eq!(world.streams.pending().len(), 1);
     assert_eq!(world.offers(&client, 1_500), ["g@@a"]);
+    assert_eq!(world.streams.pending().len(), 0);
     world.change("g@@a", 3.0);
     assert_eq!(world.offers(&client, 3_000), [""; 0], "the instance is as before");
 }

@@ -3,6 +3,7 @@
 mod answers;
 mod behind;
 mod cluster;
+mod dashboards;
 mod limits;
 mod odd;
 mod rights;
