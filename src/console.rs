@@ -233,6 +233,8 @@ fn head(title: &str, root: &str) -> Markup {
         head {
             meta charset="utf-8";
             meta name="viewport" content="width=device-width";
+            // Start-up scripts for Nacos wait until the first page has that word.
+            meta name="description" content="nacre, a server for Nacos clients";
             title { (title) " · nacre" }
             link rel="icon" href={ (root) (assets::ICON.link()) };
             link rel="stylesheet" href={ (root) (assets::STYLE.link()) };
