@@ -56,7 +56,8 @@ pub(super) fn admit_with<'c>(
     credentials: impl FnOnce() -> Credentials<'c>,
 ) -> Result<Admitted, Denial> {
     let access = if access.is_open_for(&call.params) { Access::Open } else { access };
-    let is_of_console = call.app.auth.guards(Area::Console) && cors::is_of_console(call.headers);
+    let is_of_console =
+        call.app.auth.guards(Area::Console) && (call.route.is_console_api || cors::is_of_console(call.headers));
     let is_administration =
         call.app.auth.has_logins() && call.route.is_administration.is_some_and(|is_one| is_one(&call.params));
     let area = if is_administration { Area::Admin } else { call.route.area };

@@ -20,7 +20,7 @@ use crate::error::Error;
 use crate::model::settings::Switches;
 
 /// The paths of the naming API in Nacos 1.x, 2.x and 3.x. All paths below them belong to it too.
-const NAMING: [&str; 4] = ["/v1/ns", "/v2/ns", "/v3/client/ns", "/v3/admin/ns"];
+const NAMING: [&str; 5] = ["/v1/ns", "/v2/ns", "/v3/client/ns", "/v3/admin/ns", "/v3/console/ns"];
 /// The start of the `User-Agent` header that the members of a cluster send. Anybody can send this header, so members
 /// also have to prove that they are members, by a shared secret or by their IP address.
 const MEMBER_AGENT: &str = "Nacos-Server";

@@ -133,8 +133,9 @@ impl Router {
     }
 
     fn is_below_v3(&self, head: &Parts) -> bool {
-        let below = head.uri.path().strip_prefix(self.app.context.trim_end_matches('/')).unwrap_or_default();
-        below.starts_with("/v3/admin/") || below.starts_with("/v3/client/")
+        let sent = head.uri.path();
+        let below = sent.strip_prefix(routes::context_of(sent, &self.app.context)).unwrap_or_default();
+        ["/v3/admin/", "/v3/client/", "/v3/console/"].iter().any(|api| below.starts_with(api))
     }
 
     /// Finds the route of a request. If the request can be refused without reading its body, returns the refusal
@@ -146,17 +147,15 @@ impl Router {
         if let Some(reply) = preflight.or_else(|| peer::refuse_foreigner(&self.app, sent, &head.headers)) {
             return (unmatched(), Err(reply));
         }
+        let context = routes::context_of(sent, &self.app.context);
         // Nearly every request has the exact path of a route, which needs neither decoding nor a check.
-        let below = sent.strip_prefix(self.app.context.trim_end_matches('/'));
-        let exact = below.and_then(|path| self.paths.get_key_value(path));
-        let resolved =
-            exact.map_or_else(|| path::resolve(sent, &self.app.context), |(path, _)| Path::Inside((*path).into()));
+        let exact = sent.strip_prefix(context).and_then(|path| self.paths.get_key_value(path));
+        let resolved = exact.map_or_else(|| path::resolve(sent, context), |(path, _)| Path::Inside((*path).into()));
         let path = match resolved {
             Path::Inside(path) => path,
             Path::Outside if sent == "/" && matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) => {
                 // The address is relative, so it also works behind a proxy that adds a prefix.
-                let console = format!(".{}/", self.app.context.trim_end_matches('/'));
-                return (unmatched(), Err(Reply::redirect(console)));
+                return (unmatched(), Err(Reply::redirect(format!(".{context}/"))));
             }
             Path::Outside => return (unmatched(), Err(Reply::not_found(sent))),
             Path::Refused(fault) => return (unmatched(), Err(Reply::bad_path(fault))),

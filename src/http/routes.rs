@@ -9,6 +9,7 @@
 
 mod administration;
 mod configurations;
+mod console_api;
 #[cfg(test)]
 mod guide;
 pub(super) mod left_out;
@@ -21,6 +22,7 @@ use hyper::Method;
 
 use self::administration::{accounts, commands, console_and_probes, newer_namespaces};
 use self::configurations::configurations;
+use self::console_api::console_api;
 use self::members::members;
 use self::naming::{naming, newer_naming};
 use super::call::{Call, Handler, RequestedService, Step};
@@ -64,6 +66,8 @@ pub struct Route {
     is_changing: bool,
     /// The part of the node that the route belongs to. Logins can be required for each part.
     pub(super) area: Area,
+    /// Whether the route belongs to the API for the console of Nacos 3, so that the console's logins apply to it too.
+    pub(super) is_console_api: bool,
     /// Says which requests of a route for applications are administration all the same.
     pub(super) is_administration: Option<fn(&Params<'_>) -> bool>,
     /// How many times as large as others the body of a request may be, if it carries texts of configurations.
@@ -130,6 +134,7 @@ impl Route {
             is_wrapped: false,
             is_changing: false,
             area: Area::Admin,
+            is_console_api: false,
             is_administration: None,
             text_factor: None,
             has_source: false,
@@ -221,6 +226,7 @@ pub(crate) fn table() -> Vec<Route> {
         route.is_agreed |= is_below(AGREED) && !is_below(NOT_AGREED);
         route.is_for_monitors = is_below(FOR_MONITORS);
     }
+    routes.extend(console_api(&routes));
     for (path, alias) in ALIASES {
         let below: Vec<Route> = routes.iter().filter(|route| is_at_or_below(&route.path, path)).cloned().collect();
         routes.extend(below.into_iter().map(|route| {
@@ -236,7 +242,7 @@ const FOR_MONITORS: &str = "/actuator /prometheus /v1/console/health /v2/console
     /v1/console/server/state /v3/admin/core/state /v3/admin/core/ops/readiness /v1/cs/health /v1/ns/health/server \
     /v1/ns/operator/metrics /v2/ns/operator/metrics /v2/ns/ops/metrics /v3/admin/ns/ops/metrics /v1/status";
 /// All routes at and below these paths are about agreed data, except for those in [`NOT_AGREED`]. Instances are missing
-/// here, because their lists and beats never wait.
+/// here, because their lists and beats never wait. A route of the console API follows its twin.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \
     /v2/console/namespace /v3/admin/core/namespace /v1/ns/service /v2/ns/service /v3/admin/ns/service /v1/ns/cluster \
     /v3/admin/ns/cluster /v1/ns/catalog/service /v1/ns/operator/switches /v2/ns/operator/switches /v2/ns/ops/switches \
@@ -250,6 +256,17 @@ const NOT_AGREED: &str = "/v1/cs/health /v1/cs/syntax /v1/ns/service/list /v1/ns
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.
 const ALIASES: [(&str, &str); 3] =
     [("/v1/ns/instance", "/v1/ns/api"), ("/v1/ns/operator", "/v1/ns/ops"), ("/v1/auth/users", "/v1/auth")];
+
+/// Nacos 3 serves these APIs on the port of its console, where they have no context path.
+const ALSO_AT_ROOT: [&str; 2] = ["/v3/console", "/v3/auth"];
+
+/// Returns the context path that applies to the path `sent` on a node with the context path `context`. Whoever has
+/// chosen another one than the default may rely on it to keep requests away, so it then applies to all paths.
+#[inline]
+pub(crate) fn context_of<'c>(sent: &str, context: &'c str) -> &'c str {
+    let context = context.trim_end_matches('/');
+    if ALSO_AT_ROOT.iter().any(|api| is_at_or_below(sent, api)) && context == "/nacos" { "" } else { context }
+}
 
 /// Returns whether `path` is equal to `parent` or lies below it.
 #[inline(always)]

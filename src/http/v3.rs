@@ -2,16 +2,18 @@
 //!
 //! Programs without a Nacos client register their instances by requests to `/v3/client/ns/instance`, and read
 //! configurations at `/v3/client/cs/config`. Clients and probes ask for the state of this node below
-//! `/v3/admin/core/state`. The rest of `/v3/admin` is for the tools of operators. The answers have the same form as in
-//! [`v2`], which also has the handlers for namespaces and members.
+//! `/v3/admin/core/state`. The rest of `/v3/admin` is for the tools of operators, and `/v3/console` offers a part of it
+//! under other names. The answers have the same form as in [`v2`], which also has the handlers for namespaces and
+//! members.
 
 pub(super) mod configurations;
 
-use serde_json::json;
+use std::collections::BTreeMap;
 
 pub(super) mod details;
 pub(super) mod naming;
 pub(super) mod operator;
+pub(super) mod server;
 pub(super) mod transfer;
 
 use super::call::{Call, Step};
@@ -28,7 +30,7 @@ use crate::auth::Area;
 use crate::error::Result;
 use crate::wire::answer::Envelope;
 use crate::wire::grpc::configuration::before_text_over_http;
-use crate::wire::wrapped;
+use crate::wire::{json, wrapped};
 
 /// The answer to a successful request that has no other result.
 const OK: &[u8] = b"\"ok\"";
@@ -73,14 +75,17 @@ pub(super) fn configuration(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET /v3/admin/core/state`: answers with facts about this node. As in Nacos, all values are texts.
 pub(super) fn state(call: &Call<'_>) -> Result<Step> {
-    let state = json!({
-        "version": NACOS_VERSION,
-        "startup_mode": startup_mode(call),
-        "function_mode": call.app.function_mode,
-        "auth_enabled": call.app.auth.guards(Area::Admin).to_string(),
-        "auth_system_type": outsiders::system_type(call.app),
-    });
-    v2::answer(state.to_string().as_bytes())
+    v2::answer(&json::to_vec(&facts(call)))
+}
+
+fn facts(call: &Call<'_>) -> BTreeMap<&'static str, Option<String>> {
+    BTreeMap::from([
+        ("version", Some(NACOS_VERSION.to_owned())),
+        ("startup_mode", Some(startup_mode(call).to_owned())),
+        ("function_mode", call.app.function_mode.clone()),
+        ("auth_enabled", Some(call.app.auth.guards(Area::Admin).to_string())),
+        ("auth_system_type", Some(outsiders::system_type(call.app).to_owned())),
+    ])
 }
 
 /// Handles `GET /v3/admin/core/state/liveness`: answers with the code 0 as long as the process can answer at all. Java

@@ -7,6 +7,7 @@ use crate::api::App;
 use crate::cluster::members::Members;
 use crate::cluster::tls::MemberTls;
 use crate::error::{Error, Result};
+use crate::http::routes::context_of;
 use crate::net::server::Server;
 use crate::net::tls::{Protocol, Tls};
 use crate::os::task::spawn_blocking;
@@ -54,7 +55,9 @@ pub(super) fn apply(
 ) -> Result<()> {
     let members = app.cluster.as_ref().map(|_| app.members.clone());
     let member_tls = members.as_ref().map_or(Ok(None), |members| between_members(own, between, members))?;
-    let probes = PROBES.iter().map(|path| format!("{}{path}", app.context)).collect();
+    let spellings =
+        |path: &&str| [&app.context, context_of(path, &app.context)].map(|context| [context, path].concat());
+    let probes = PROBES.iter().flat_map(spellings).collect();
     let for_http = Tls::new(own, Protocol::Http, members)?.with_probes(probes).with_member_tls(member_tls.clone());
     grpc.set_tls(Tls::new(own, Protocol::Grpc, None)?);
     http.set_tls(for_http);

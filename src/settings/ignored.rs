@@ -67,7 +67,7 @@ pub(super) struct Expectation {
     pub(super) advice: &'static str,
 }
 
-pub(super) const EXPECTATIONS: [Expectation; 16] = [
+pub(super) const EXPECTATIONS: [Expectation; 17] = [
     Expectation {
         names: "nacos.plugin.auth.oidc.authorization nacos.core.auth.plugin.oidc.authorization",
         harmless: &["5000"],
@@ -113,8 +113,14 @@ pub(super) const EXPECTATIONS: [Expectation; 16] = [
     Expectation {
         names: "nacos.console.port",
         harmless: &[],
-        advice: "the console has no port of its own, and is served on the port for clients; let health checks ask \
-                 that port for /nacos/v3/console/health/readiness",
+        advice: "the console and its API have no port of their own, and are served on the port for clients; let \
+                 health checks ask that port for /nacos/v3/console/health/readiness",
+    },
+    Expectation {
+        names: "nacos.console.contextPath",
+        harmless: &["", "/", "/nacos"],
+        advice: "the console API is served below the context path of the other APIs, and also without one while that \
+                 is /nacos",
     },
     Expectation {
         names: "nacos.console.ui.enabled nacos.deployment.type nacos.core.api.compatibility. \

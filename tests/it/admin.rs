@@ -1,5 +1,6 @@
-//! Tests of what the tools of Nacos 3.x use: `/v3/admin/cs`, `/v3/admin/core` and `/v3/auth`.
+//! Tests of what the tools of Nacos 3.x use: `/v3/admin/cs`, `/v3/admin/core`, `/v3/console` and `/v3/auth`.
 
+mod console_api;
 mod node;
 mod transfer;
 
@@ -24,24 +25,26 @@ const NAMESPACE: &str = "/v3/admin/core/namespace";
 const MD5_OF_ONE: &str = "f97c5d29941bfb1b2fdab0874906ab82";
 
 /// Sends requests as the maintainer client does, with the token in a header and a form for `POST` and `PUT`.
+#[derive(Clone)]
 struct Tool {
     server: SocketAddr,
+    context: &'static str,
     headers: Vec<(String, String)>,
 }
 
 impl Tool {
     fn at(server: SocketAddr) -> Self {
-        Self { server, headers: Vec::new() }.with("Content-Type", FORM)
+        Self { server, context: "/nacos", headers: Vec::new() }.with("Content-Type", FORM)
     }
 
     fn with(&self, name: &str, value: &str) -> Self {
-        Self { server: self.server, headers: [&self.headers[..], &[(name.into(), value.into())]].concat() }
+        Self { headers: [&self.headers[..], &[(name.into(), value.into())]].concat(), ..*self }
     }
 
     /// Returns the status and the body of the answer.
     fn reply(&self, method: &str, path: &str, params: &str) -> (u16, Value) {
         let body = matches!(method, "POST" | "PUT").then_some(params.as_bytes());
-        let target = format!("/nacos{path}?{}", if body.is_some() { "" } else { params });
+        let target = format!("{}{path}?{}", self.context, if body.is_some() { "" } else { params });
         let answer = Client::new(self.server).send(method, &target, &self.headers, body).unwrap();
         (answer.status, serde_json::from_slice(&answer.body).unwrap_or_else(|_| answer.text().into()))
     }

@@ -234,6 +234,8 @@ async fn probes_need_no_tls_but_open_no_way_for_other_requests() {
         ("/nacos/actuator/health/liveness", 200),
         ("/nacos/actuator/health/readiness", 200),
         ("/nacos/v3/console/health/readiness", 200),
+        ("/v3/console/health/readiness", 200),
+        ("/v3/console/core/namespace/list", 400),
         ("/nacos/v2/console/health/readiness", 200),
         ("/nacos/v3/admin/core/state/readiness", 200),
         ("/nacos/v1/console/health/readiness/../../namespaces", 400),

@@ -41,6 +41,7 @@ fn area(route: &Route) -> String {
     let name = match (route.access, route.area) {
         (Access::Open | Access::Peer, _) => "",
         (Access::Accounts(_) | Access::Own, _) => "any",
+        _ if route.is_console_api => "admin or console",
         (_, Area::Clients) if route.is_administration.is_some() => "mixed",
         (_, Area::Clients) => "clients",
         (_, Area::Admin) => "admin",
@@ -92,8 +93,7 @@ fn the_guide_names_every_path_that_is_left_out() {
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/differences.md")).expect("the guide");
     for (path, _) in LEFT_OUT {
         assert!(guide.contains(&format!("`{path}`")), "{path}");
-        let mut served = ROUTES.iter().filter(|route| is_at_or_below(&route.path, path));
-        assert!(served.all(|route| route.path.starts_with("/v3/console/health/")), "{path}");
+        assert!(!ROUTES.iter().any(|route| is_at_or_below(&route.path, path)), "{path}");
     }
 }
 

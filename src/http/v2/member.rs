@@ -21,7 +21,16 @@ pub(in crate::http) fn health(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET list`: answers with the members whose address begins with `address` and that have the state `state`.
 pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
-    let (address, word) = (call.params.optional("address", ""), call.params.given("state"));
+    list_at(call, call.params.optional("address", ""))
+}
+
+/// Like [`list`], for the console API of Nacos 3, which names the start of the address `keyword`.
+pub(in crate::http) fn list_by_keyword(call: &Call<'_>) -> Result<Step> {
+    list_at(call, call.params.optional("keyword", ""))
+}
+
+fn list_at(call: &Call<'_>, address: &str) -> Result<Step> {
+    let word = call.params.given("state");
     let state = word.and_then(|word| member::state_named(&word.to_ascii_uppercase()));
     if word.is_some() && state.is_none() {
         return Ok(Step::Answer(Reply::illegal_state("state must be STARTING, UP, SUSPICIOUS, DOWN or ISOLATION")));

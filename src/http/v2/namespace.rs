@@ -1,6 +1,6 @@
-//! Handles requests to `/v2/console/namespace` and `/v3/admin/core/namespace`, which take the same parameters
-//! (`spec/config-service-2x.md` 6 and 7). A member first catches up with its cluster, so a script can read at one
-//! member what it has just changed at another.
+//! Handles requests to `/v2/console/namespace`, `/v3/admin/core/namespace` and `/v3/console/core/namespace`, which take
+//! nearly the same parameters (`spec/config-service-2x.md` 6, 7 and 9). A member first catches up with its cluster, so a
+//! script can read at one member what it has just changed at another.
 
 use super::{answer, lacks, missing_parameter};
 use crate::api::namespaces;
@@ -14,6 +14,8 @@ use crate::wire::configuration::Api;
 use crate::wire::{json, namespace};
 
 const ID: &str = "namespaceId";
+/// The console API of Nacos 3 has this name for the ID of a new namespace.
+const CUSTOM_ID: &str = "customNamespaceId";
 const NAME: &str = "namespaceName";
 
 /// Answers a request by `handler`, if it has the parameter `namespaceId`. The ID is `None` if it is blank.
@@ -66,25 +68,43 @@ pub(in crate::http) fn count(call: &Call<'_>) -> Result<Step> {
     })
 }
 
+/// Handles `GET exist` of the console API. A blank ID is never taken, because it asks for a random one.
+pub(in crate::http) fn is_taken(call: &Call<'_>) -> Result<Step> {
+    let Some(id) = call.params.raw(CUSTOM_ID) else { return Ok(missing_parameter(CUSTOM_ID)) };
+    let id = id.trim().to_owned();
+    slowly(call, move |app, admitted| {
+        answer(&json::to_vec(&(!id.is_empty() && admitted.vouch(namespaces::exists(app, &id))?)))
+    })
+}
+
 /// Handles `POST`: creates a namespace. If the ID is blank, the namespace gets a random one.
 pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
-    let refuse_taken = if api == Api::V3 { Reply::namespace_exists } else { Reply::illegal_namespace };
-    let create = |wanted: Option<&str>| {
-        let id = match namespaces::new_id(wanted) {
-            Ok(id) => id,
-            Err(error) => return Ok(Step::Answer(Reply::illegal_namespace(error.message()))),
-        };
-        with_label(call, |label| {
-            call.change(|app, by| async move {
-                if !namespaces::create(&app, &by, id.clone(), label).await? {
-                    return Ok(Step::Answer(refuse_taken(&format!("the namespace {id} exists already"))));
-                }
-                answer(b"true")
-            })
-        })
-    };
     // The maintainer client of Nacos 3.0 leaves an empty ID out of its form.
-    if api == Api::V3 { create(call.params.given(ID)) } else { with_id(call, create) }
+    if api == Api::V3 {
+        create_as(call, call.params.given(ID), Reply::namespace_exists)
+    } else {
+        with_id(call, |wanted| create_as(call, wanted, Reply::illegal_namespace))
+    }
+}
+
+/// Like [`create`], for the console API.
+pub(in crate::http) fn create_with_custom_id(call: &Call<'_>) -> Result<Step> {
+    create_as(call, call.params.given(CUSTOM_ID), Reply::namespace_exists)
+}
+
+fn create_as(call: &Call<'_>, wanted: Option<&str>, refuse_taken: fn(&str) -> Reply) -> Result<Step> {
+    let id = match namespaces::new_id(wanted) {
+        Ok(id) => id,
+        Err(error) => return Ok(Step::Answer(Reply::illegal_namespace(error.message()))),
+    };
+    with_label(call, |label| {
+        call.change(|app, by| async move {
+            if !namespaces::create(&app, &by, id.clone(), label).await? {
+                return Ok(Step::Answer(refuse_taken(&format!("the namespace {id} exists already"))));
+            }
+            answer(b"true")
+        })
+    })
 }
 
 /// Handles `PUT`: changes the name and the description. As in Nacos, it is no error if the namespace doesn't exist.

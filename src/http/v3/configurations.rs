@@ -1,5 +1,5 @@
-//! Handles requests to `/v3/admin/cs`, by which the tools of Nacos 3.x manage configurations
-//! (`spec/config-service-2x.md` 7). The work is done by the same functions as for [`cs`].
+//! Handles requests to `/v3/admin/cs` and `/v3/console/cs`, by which the tools of Nacos 3.x manage configurations
+//! (`spec/config-service-2x.md` 7 and 9). The work is done by the same functions as for [`cs`].
 
 pub(in crate::http) mod variants;
 
@@ -32,11 +32,18 @@ fn missing(text: &str) -> Result<Step> {
 
 /// Handles `GET config`: answers with the current text and its details.
 pub(in crate::http) fn show(call: &Call<'_>) -> Result<Step> {
+    show_or(call, || missing("the configuration doesn't exist"))
+}
+
+/// Like [`show`], for the console API, in which a missing configuration is no error.
+pub(in crate::http) fn show_or_null(call: &Call<'_>) -> Result<Step> {
+    show_or(call, || private(&()))
+}
+
+fn show_or(call: &Call<'_>, absent: fn() -> Result<Step>) -> Result<Step> {
     with_key(call, (GROUP, &[]), |key| {
         cs::wait(call, |app, by| async move {
-            let Some(found) = configurations::current(&app, &by.admitted, &key)? else {
-                return missing("the configuration doesn't exist");
-            };
+            let Some(found) = configurations::current(&app, &by.admitted, &key)? else { return absent() };
             Ok(Step::Blocking(Box::new(move || {
                 private(&admin::details(&key, &found, texts::string(&app, &found.content.text)?))
             })))

@@ -1,4 +1,5 @@
-//! Handles the requests below `/v3/admin/ns` that differ from those of `/v2/ns` (`spec/config-service-2x.md` 7).
+//! Handles the requests below `/v3/admin/ns` and `/v3/console/ns` that differ from those of `/v2/ns`
+//! (`spec/config-service-2x.md` 7 and 9).
 //!
 //! Scripts, the maintainer client and the MCP server of Nacos 3.x use this API. Its lists also contain disabled
 //! instances, and always show the true health.
@@ -6,9 +7,9 @@
 use super::place;
 use serde::Serialize;
 
-use crate::api::instances::{Dialect, lists};
+use crate::api::instances::{self, Dialect, lists};
 use crate::api::survey::Question;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::ns::{catalog, cluster, instance, service};
 use crate::http::paging::{ListPage, indexes};
@@ -73,14 +74,40 @@ pub(in crate::http) fn instance(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET instance/list`: answers with the instances of a service. `clusterName` may name several clusters,
 /// separated by commas. Without it, Nacos only lists the cluster `DEFAULT`, but its MCP server expects all clusters.
 pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
+    handle(call, &["serviceName"], |call| with_hosts(call, |hosts| Reply::printed(&hosts)))
+}
+
+/// Like [`instances`], for the console API, which answers with one page.
+pub(in crate::http) fn page_of_instances(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| {
-        let (named, healthy_only) = (call.service()?, flag(call, "healthyOnly")? == Some(true));
-        let Some(found) = call.find(&named)? else {
-            return Ok(Step::Answer(Reply::failure(Failure::NotFound, service::not_found(&named).message())));
-        };
-        let all = lists::list(&found, call.params.optional("clusterName", ""));
-        let shown = all.iter().filter(|(_, instance)| instance.healthy || !healthy_only);
-        Reply::printed(&shown.map(|one| HostJson::of(host(one), &named.name)).collect::<Vec<_>>()).map(Step::Answer)
+        let place = place(call)?;
+        with_hosts(call, |hosts| Reply::printed(&ListPage::of(hosts.into_iter(), place)))
+    })
+}
+
+/// Answers with what `print` makes of the instances that a request selects.
+fn with_hosts(call: &Call<'_>, print: impl FnOnce(Vec<HostJson<'_>>) -> Result<Reply>) -> Result<Step> {
+    let (named, healthy_only) = (call.service()?, flag(call, "healthyOnly")? == Some(true));
+    let Some(found) = call.find(&named)? else {
+        return Ok(Step::Answer(Reply::failure(Failure::NotFound, service::not_found(&named).message())));
+    };
+    let all = lists::list(&found, call.params.optional("clusterName", ""));
+    let shown = all.iter().filter(|(_, instance)| instance.healthy || !healthy_only);
+    print(shown.map(|one| HostJson::of(host(one), &named.name)).collect()).map(Step::Answer)
+}
+
+/// Handles `DELETE instance` of the console API, which only removes persistent instances.
+pub(in crate::http) fn remove_persistent(call: &Call<'_>) -> Result<Step> {
+    confirm(call, &ADDRESS, |call| {
+        if call.word("ephemeral") == Some(true) {
+            return Err(Error::Input("the console API only removes persistent instances; use /v3/admin".into()));
+        }
+        let mut request = instance::addressed(call)?;
+        request.key.ephemeral = false;
+        request.names_kind = true;
+        call.change(|app, by| async move {
+            instances::deregister(&app, &by, request).await.map(|()| Step::Answer(Reply::ok()))
+        })
     })
 }
 

@@ -30,8 +30,18 @@ pub(in crate::http) fn import(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST config/clone`.
 pub(in crate::http) fn clone(call: &Call<'_>) -> Result<Step> {
-    if call.params.raw(NAMESPACE).is_none() {
-        return Ok(missing_parameter(NAMESPACE));
+    clone_to(call, NAMESPACE)
+}
+
+/// Handles `POST config/clone` of the console API.
+pub(in crate::http) fn clone_to_target(call: &Call<'_>) -> Result<Step> {
+    clone_to(call, "targetNamespaceId")
+}
+
+/// Copies configurations into the namespace in the parameter `target`.
+fn clone_to(call: &Call<'_>, target: &'static str) -> Result<Step> {
+    if call.params.raw(target).is_none() {
+        return Ok(missing_parameter(target));
     }
-    transfer::clone_in(call, FORM)
+    transfer::clone_in(call, Form { target, ..FORM })
 }

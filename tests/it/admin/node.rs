@@ -44,7 +44,8 @@ fn a_log_level_is_set_or_refused() {
         assert_eq!(tool.codes("PUT", &path, &format!("logName={logger}")), (400, 10_000));
         tool.data("PUT", &path, &format!("logName={logger}&logLevel=warn"));
     }
-    let script = Tool { server: server.address(), headers: vec![("Content-Type".into(), "application/json".into())] };
+    let script =
+        Tool { headers: vec![("Content-Type".into(), "application/json".into())], ..Tool::at(server.address()) };
     script.data("PUT", "/v3/admin/core/ops/log", r#"{"logName": "core-raft", "logLevel": "ERROR"}"#);
     assert_eq!(script.codes("PUT", "/v3/admin/core/ops/log", "{logName"), (400, 20_002));
     wait_until(PATIENCE, "the changes in the log", || {
@@ -102,7 +103,8 @@ fn a_part_that_is_left_out_says_so() {
         ("POST", "/v3/admin/ai/mcp", "AI tools"),
         ("GET", "/v3/client/ai/prompt", "AI tools"),
         ("PUT", "/v3/admin/core/plugin/status", "plugins"),
-        ("GET", "/v3/console/server/state", "use /v3/admin"),
+        ("GET", "/v3/console/ai/mcp/list", "AI tools"),
+        ("GET", "/v3/console/plugin/list", "plugins"),
         ("GET", "/v3/admin/cs/capacity", "quotas"),
     ] {
         let (status, body) = tool.reply(method, path, "");

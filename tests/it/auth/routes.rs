@@ -13,7 +13,13 @@ const METHODS: &[&str] = &["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPT
 /// Parameters with which every operation finds its resource. They don't name a user.
 const QUERY: &str =
     "namespaceId=dev&serviceName=svc&dom=svc&ip=10.0.0.1&port=80&clusterName=DEFAULT&groupName=DEFAULT_GROUP";
-const SEARCHES: [&str; 2] = ["/v3/admin/cs/config/list", "/v3/admin/cs/config/export"];
+const SEARCHES: [&str; 5] = [
+    "/v3/admin/cs/config/list",
+    "/v3/admin/cs/config/export",
+    "/v3/console/cs/config/list",
+    "/v3/console/cs/config/searchDetail",
+    "/v3/console/cs/config/export2",
+];
 
 /// A type of user, and what the user may do.
 struct Caller {
@@ -186,7 +192,8 @@ fn no_spelling_of_a_path_avoids_the_check() {
     for _ in 0..4_000 {
         let pick = rng.usize(..closed.len() - 1);
         let Route { method, path, .. } = closed[pick];
-        let target = format!("{}?{QUERY}", respelled(&format!("/nacos{path}"), &mut rng));
+        let context = if path.starts_with("/v3/") && rng.bool() { "" } else { "/nacos" };
+        let target = format!("{}?{QUERY}", respelled(&format!("{context}{path}"), &mut rng));
         let answer = client.send(method.as_str(), &target, &[], None).expect("an answer");
         // A page with a wrong path first redirects to the right one.
         let is_closed = answer.status >= 400 || is_closed_page(&answer) || (is_page(path) && answer.status == 302);

@@ -15,12 +15,19 @@ fn with_name(call: &Call<'_>, handler: impl FnOnce(Key, String) -> Result<Step>)
     with_key(call, (GROUP, &[detail::VARIANT]), |key| handler(key, call.present(detail::VARIANT)?.to_owned()))
 }
 
-fn show_named(call: &Call<'_>, key: Key, name: String) -> Result<Step> {
+fn show_named(call: &Call<'_>, key: Key, name: String, absent: fn() -> Result<Step>) -> Result<Step> {
     slowly(call, move |app, admitted| match variants::named(app, admitted, &key, &name)? {
         Some(found) => private(&admin::variant(&key, &found, texts::string(app, &found.content.text)?)),
-        None if name == BETA => missing("the configuration has no beta text"),
-        None => missing("the configuration has no variant with this name"),
+        None => absent(),
     })
+}
+
+fn no_beta() -> Result<Step> {
+    missing("the configuration has no beta text")
+}
+
+fn no_variant() -> Result<Step> {
+    missing("the configuration has no variant with this name")
 }
 
 fn end_named(call: &Call<'_>, key: Key, name: String) -> Result<Step> {
@@ -29,7 +36,12 @@ fn end_named(call: &Call<'_>, key: Key, name: String) -> Result<Step> {
 
 /// Handles `GET config/beta`.
 pub(in crate::http) fn show_beta(call: &Call<'_>) -> Result<Step> {
-    with_key(call, (GROUP, &[]), |key| show_named(call, key, BETA.into()))
+    with_key(call, (GROUP, &[]), |key| show_named(call, key, BETA.into(), no_beta))
+}
+
+/// Like [`show_beta`], for the console API, in which a missing beta text is no error.
+pub(in crate::http) fn show_beta_or_null(call: &Call<'_>) -> Result<Step> {
+    with_key(call, (GROUP, &[]), |key| show_named(call, key, BETA.into(), || private(&())))
 }
 
 /// Handles `DELETE config/beta`.
@@ -39,7 +51,10 @@ pub(in crate::http) fn end_beta(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET config/gray`.
 pub(in crate::http) fn show(call: &Call<'_>) -> Result<Step> {
-    with_name(call, |key, name| show_named(call, key, name))
+    with_name(call, |key, name| {
+        let absent = if name == BETA { no_beta } else { no_variant };
+        show_named(call, key, name, absent)
+    })
 }
 
 /// Handles `DELETE config/gray`.
