@@ -49,6 +49,7 @@ WEIGHTS = {
     "interop dubbo-*": 1,
     "interop java-*": 1,
     "interop one-port": 1,
+    "interop sentinel-*": 1,
     "interop spring-*": 1,
     "kits jar": 1,
     "proxies *": 1,

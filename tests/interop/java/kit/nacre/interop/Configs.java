@@ -1,5 +1,6 @@
 package nacre.interop;
 
+import static nacre.interop.Checks.eventually;
 import static nacre.interop.Checks.that;
 
 import java.io.IOException;
@@ -13,29 +14,49 @@ import java.util.Scanner;
 final class Configs {
     private static final int TIMEOUT_MS = 20_000;
 
-    private final String start;
+    private final String url;
+    private final String query;
 
     Configs(int port, String namespace, String group) {
-        start = "http://127.0.0.1:" + port + "/nacos/v1/cs/configs?tenant=" + namespace + "&group=" + group + "&dataId=";
+        url = "http://127.0.0.1:" + port + "/nacos/v1/cs/configs";
+        query = "?tenant=" + namespace + "&group=" + group + "&dataId=";
     }
 
     /** Returns the text, or null if there is none. */
     String read(String dataId) throws IOException {
-        return send("GET", dataId);
+        return send("GET", query + dataId);
+    }
+
+    /** Waits until a server that is starting answers, and returns the text or null. */
+    String readAfterStart(String dataId) throws Exception {
+        eventually(Restart.START_LIMIT_MS, () -> {
+            try {
+                read(dataId);
+                return null;
+            } catch (IOException e) {
+                return e.toString();
+            }
+        });
+        return read(dataId);
+    }
+
+    /** Whether the server knows a listener of this configuration at the loopback address. */
+    boolean hasListener(String dataId) throws IOException {
+        return send("GET", "/listener" + query + dataId).contains("\"127.0.0.1\"");
     }
 
     void publish(String dataId, String text) throws IOException {
-        String answer = send("POST", dataId + "&content=" + URLEncoder.encode(text, "UTF-8"));
+        String answer = send("POST", query + dataId + "&content=" + URLEncoder.encode(text, "UTF-8"));
         that("true".equals(answer), "the publication of " + dataId + " was answered " + answer);
     }
 
     void remove(String dataId) throws IOException {
-        String answer = send("DELETE", dataId);
+        String answer = send("DELETE", query + dataId);
         that("true".equals(answer), "the removal of " + dataId + " was answered " + answer);
     }
 
     private String send(String method, String rest) throws IOException {
-        HttpURLConnection connection = (HttpURLConnection) new URL(start + rest).openConnection();
+        HttpURLConnection connection = (HttpURLConnection) new URL(url + rest).openConnection();
         connection.setRequestMethod(method);
         connection.setReadTimeout(TIMEOUT_MS);
         // A connection that is kept open would be broken after a restart of the server.

@@ -219,14 +219,7 @@ final class SpringApplications {
 
     /** Returns null if this is the consumer's answer. */
     String asked(String path, String wanted) {
-        String answer;
-        try {
-            answer = Web.get(port(addressOfConsumer), path);
-        } catch (IOException e) {
-            // The first call takes longer than the time limit on a slow machine.
-            answer = e.toString();
-        }
-        return answer.equals("200 " + wanted) ? null : path + " is " + answer + ", not " + wanted;
+        return Web.asked(port(addressOfConsumer), path, wanted);
     }
 
     /** Returns null if the list has exactly these instances. */

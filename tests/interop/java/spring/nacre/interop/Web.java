@@ -14,6 +14,18 @@ final class Web {
     private Web() {
     }
 
+    /** Returns null if this is the application's answer, and otherwise says what it has answered. */
+    static String asked(int port, String path, String wanted) {
+        String answer;
+        try {
+            answer = get(port, path);
+        } catch (IOException e) {
+            // The first call takes longer than the time limit on a slow machine.
+            answer = e.toString();
+        }
+        return answer.equals("200 " + wanted) ? null : path + " is " + answer + ", not " + wanted;
+    }
+
     /** Returns the answer as {@code STATUS TEXT}. */
     static String get(int port, String path) throws IOException {
         HttpURLConnection connection = (HttpURLConnection) new URL("http://127.0.0.1:" + port + path).openConnection();
