@@ -9,7 +9,7 @@ use crate::grpc::client::Client;
 use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::wait_for_condition;
-use Action::{Beat, Drain, FullBeat, Label, Read, Remove, Reset, SetHealth, Unlabel, Weigh};
+use Action::{Beat, Drain, FullBeat, Label, Read, Remove, RemovePersistent, Reset, SetHealth, Unlabel, Weigh};
 
 const LIKE_2: &str = "nacre.v1.like=2\n";
 
@@ -18,6 +18,7 @@ const LIKE_2: &str = "nacre.v1.like=2\n";
 enum Action {
     Read,
     Remove,
+    RemovePersistent,
     Weigh,
     Label,
     Unlabel,
@@ -33,12 +34,13 @@ const INSTANCE: &str = "/v1/ns/instance /v2/ns/instance /v3/admin/ns/instance";
 const BATCH: &str =
     "/v1/ns/instance/metadata/batch /v2/ns/instance/metadata/batch /v3/admin/ns/instance/metadata/batch";
 const BEAT: &str = "/v1/ns/instance/beat /v2/ns/instance/beat";
-const ROUTES: [(&str, &str, Action); 17] = [
+const ROUTES: [(&str, &str, Action); 18] = [
     ("GET", INSTANCE, Read),
     ("DELETE", INSTANCE, Remove),
     ("DELETE", "/v3/client/ns/instance", Remove),
+    ("DELETE", "/v3/console/ns/instance", RemovePersistent),
     ("PUT", INSTANCE, Weigh),
-    ("PUT", "/v3/admin/ns/instance/partial", Weigh),
+    ("PUT", "/v3/admin/ns/instance/partial /v3/console/ns/instance", Weigh),
     ("PATCH", "/v1/ns/instance /v2/ns/instance", Weigh),
     ("PUT", BATCH, Label),
     ("DELETE", BATCH, Unlabel),
@@ -74,7 +76,7 @@ fn trials() -> Vec<Trial> {
     for (method, paths, action) in ROUTES {
         let kinds: &[Kind] = match action {
             Read | Remove | Weigh | Label | Unlabel => &[Kind::Beating, Kind::Persistent, Kind::Connected],
-            SetHealth => &[Kind::Persistent],
+            SetHealth | RemovePersistent => &[Kind::Persistent],
             Beat | FullBeat => &[Kind::Beating],
             Drain | Reset => &[Kind::Connected],
         };
@@ -144,7 +146,7 @@ impl Trial {
         let beat = instance.to_string();
         let list = format!("[{instance}]");
         match self.action {
-            Read | Remove | Reset => {}
+            Read | Remove | RemovePersistent | Reset => {}
             Weigh => pairs.push(("weight", "7")),
             Label | Unlabel => pairs.extend([("instances", &*list), ("metadata", "zone=other")]),
             SetHealth => pairs.push(("healthy", "true")),

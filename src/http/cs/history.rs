@@ -62,15 +62,30 @@ fn long(call: &Call<'_>, name: &str) -> Result<u64> {
     Ok(value.cast_unsigned())
 }
 
-/// The version of Nacos whose entries an answer has, and whether they are in an envelope.
-type Form = (Api, bool);
+/// How the answer to a request looks.
+#[derive(Clone, Copy)]
+struct Form {
+    /// The version of Nacos whose entries it has.
+    api: Api,
+    is_wrapped: bool,
+    has_numeric_ids: bool,
+}
+
+impl Form {
+    fn of(call: &Call<'_>, api: Api) -> Self {
+        // `mcp-nacos` 0.7.0 passes entries on as they are, but tells its clients that `id` is a number, so they reject
+        // the string of Nacos. Its requests only name its HTTP library.
+        let has_numeric_ids = call.route.is_console_api && call.agent_text().starts_with("python-httpx2/");
+        Self { api, is_wrapped: call.route.is_wrapped, has_numeric_ids }
+    }
+}
 
 /// Answers with JSON. Where there is none, the routes below `/v1` send an empty body.
 fn answer(form: Form, data: Option<impl Serialize>) -> Result<Step> {
-    let reply = match (form, data) {
-        ((_, false), data) => Reply::json(data.as_ref().map(print).transpose()?.unwrap_or_default()),
-        ((Api::V3, true), None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
-        ((_, true), data) => Reply::printed(&data)?,
+    let reply = match (form.api, form.is_wrapped, data) {
+        (_, false, data) => Reply::json(data.as_ref().map(print).transpose()?.unwrap_or_default()),
+        (Api::V3, true, None) => Reply::failure(Failure::NotFound, "the history has no such entry"),
+        (_, true, data) => Reply::printed(&data)?,
     };
     Ok(Step::Answer(reply.never_stored()))
 }
@@ -83,38 +98,39 @@ enum Entry<'a> {
     Since3x(admin::HistoryEntry<'a>),
 }
 
-fn entry<'a>(api: Api, key: &'a Key, number: u64, revision: &'a Revision, text: Option<String>) -> Entry<'a> {
-    if api == Api::V3 {
-        return Entry::Since3x(admin::HistoryEntry::of(key, (number, revision), text));
+fn entry<'a>(form: Form, key: &'a Key, number: u64, revision: &'a Revision, text: Option<String>) -> Entry<'a> {
+    if form.api == Api::V3 {
+        let entry = admin::HistoryEntry::of(key, (number, revision), text);
+        return Entry::Since3x(if form.has_numeric_ids { entry.with_numeric_id(number) } else { entry });
     }
     let time = Timestamp::from_millisecond(revision.by.time_ms().cast_signed()).unwrap_or_default();
     let time = time.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
-    Entry::Before3x(HistoryEntry::of(api, key, (number, revision), text, time))
+    Entry::Before3x(HistoryEntry::of(form.api, key, (number, revision), text, time))
 }
 
 fn with_text(app: &App, form: Form, key: &Key, found: Option<(u64, &Revision)>) -> Result<Step> {
     let Some((number, revision)) = found else { return answer(form, None::<()>) };
     let text = texts::string(app, &revision.content.text)?;
-    answer(form, Some(entry(form.0, key, number, revision, Some(text))))
+    answer(form, Some(entry(form, key, number, revision, Some(text))))
 }
 
 /// Answers with a page of the history, the newest entry first. The form of Nacos 1.4 can't mark a variant, so it has none.
 pub(in crate::http) fn list(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
     let optional = |name, usual| call.params.given(name).map_or(Ok(usual), |text| number(text, "java.lang.Integer"));
     let place = ListPage::<()>::place(optional("pageNo", 1)?, optional("pageSize", PAGE_SIZE)?.min(MAX_PAGE_SIZE))?;
-    let form = (api, call.route.is_wrapped);
+    let form = Form::of(call, api);
     slowly(call, move |app, admitted| {
         let mut history = configurations::history(app, admitted, &key)?;
         history.retain(|(_, one)| api != Api::V1 || one.content.variant().is_none());
         let page =
-            ListPage::of(history.iter(), place).try_map(|(number, one)| Ok(entry(api, &key, *number, one, None)))?;
+            ListPage::of(history.iter(), place).try_map(|(number, one)| Ok(entry(form, &key, *number, one, None)))?;
         answer(form, Some(page))
     })
 }
 
 /// Answers with the entry `nid` and its text.
 pub(in crate::http) fn one(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
-    let (number, form) = (long(call, "nid")?, (api, call.route.is_wrapped));
+    let (number, form) = (long(call, "nid")?, Form::of(call, api));
     slowly(call, move |app, admitted| {
         let revision = configurations::revision(app, admitted, &key, number)?;
         with_text(app, form, &key, revision.as_deref().map(|revision| (number, revision)))
@@ -123,7 +139,7 @@ pub(in crate::http) fn one(call: &Call<'_>, api: Api, key: Key) -> Result<Step> 
 
 /// Answers with the newest entry about the current text, if `id` is the number of the configuration.
 pub(in crate::http) fn previous(call: &Call<'_>, api: Api, key: Key) -> Result<Step> {
-    let (id, form) = (long(call, "id")?, (api, call.route.is_wrapped));
+    let (id, form) = (long(call, "id")?, Form::of(call, api));
     slowly(call, move |app, admitted| {
         let history = configurations::history(app, admitted, &key)?;
         let newest = history.iter().find(|(_, one)| one.content.variant().is_none()).filter(|_| key.id() == id);

@@ -3,6 +3,7 @@
 use core::net::IpAddr;
 
 use serde::Serialize;
+use serde_json::Value;
 
 use super::{HistorySince2x, op_type, rule};
 use crate::model::configuration::{Configuration, Content, Key, Revision, detail};
@@ -11,7 +12,7 @@ use crate::model::configuration::{Configuration, Content, Key, Revision, detail}
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Basic<'a> {
-    id: String,
+    id: Value,
     namespace_id: &'a str,
     group_name: &'a str,
     data_id: &'a str,
@@ -32,7 +33,7 @@ impl<'a> Basic<'a> {
 
     fn new(id: u64, key: &'a Key, content: &'a Content, (create_time, modify_time): (u64, u64)) -> Self {
         Self {
-            id: id.to_string(),
+            id: id.to_string().into(),
             namespace_id: key.namespace(),
             group_name: key.group(),
             data_id: key.data_id(),
@@ -112,5 +113,10 @@ impl<'a> HistoryEntry<'a> {
             since_2x: HistorySince2x::of(content, text.is_some()),
             content: text,
         }
+    }
+
+    /// Returns the same entry with `number` as a JSON number, where Nacos has a string.
+    pub(crate) fn with_numeric_id(self, number: u64) -> Self {
+        Self { basic: Basic { id: number.into(), ..self.basic }, ..self }
     }
 }

@@ -27,10 +27,6 @@ USERS = {"data_id": "users.json", "group_name": "DEFAULT_GROUP", "namespace_id":
 # Without a group and a namespace, the tools use their defaults.
 PUBLIC = {"data_id": "public.yaml"}
 
-# These tools declare `id` as an integer, but pass on the string that both Nacos and nacre send. The SDK rejects such an
-# answer by default, so a second client calls them without checking answers against their schema.
-WRONG_SCHEMA = ("get_config_history", "get_config_previous")
-
 # The messages of mcp-nacos for the status 403, a missing configuration and a refused connection begin like this.
 FORBIDDEN = "错误：权限不足"
 NOT_FOUND = "配置不存在"
@@ -63,11 +59,10 @@ class Story:
         self.url = f"http://127.0.0.1:{port}"
         self.program = program
         self.client = None
-        self.lenient_client = None
         self.called = set()
         self.before_kill = None
 
-    def connect(self, password, **options):
+    def connect(self, password):
         environment = {
             "NACOS_BASE_URL": self.url,
             "NACOS_VERSION": "3",
@@ -76,12 +71,11 @@ class Story:
             "NACOS_READ_ONLY": "false",
         }
         process = StdioServerParameters(command=self.program, env=environment)
-        return Client(process, elicitation_callback=confirm, read_timeout_seconds=CALL_LIMIT_S, **options)
+        return Client(process, elicitation_callback=confirm, read_timeout_seconds=CALL_LIMIT_S)
 
     async def tell(self, checks):
         password = server.login()["password"]
-        lenient = self.connect(password, validate_tool_results=False)
-        async with self.connect(password) as self.client, lenient as self.lenient_client:
+        async with self.connect(password) as self.client:
             await self.run(
                 checks,
                 self.namespace_is_created,
@@ -115,8 +109,7 @@ class Story:
     async def call(self, tool, **arguments):
         """Returns the structured content of the tool's answer."""
         self.called.add(f"nacos_{tool}")
-        client = self.lenient_client if tool in WRONG_SCHEMA else self.client
-        result = await client.call_tool(f"nacos_{tool}", arguments)
+        result = await self.client.call_tool(f"nacos_{tool}", arguments)
         that(result.structured_content and not result.is_error, f"{tool}: {result.content[0].text}")
         return result.structured_content
 

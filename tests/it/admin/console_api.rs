@@ -67,6 +67,8 @@ fn configurations_and_their_history_survive_a_kill() {
         assert_eq!(tool.column(&format!("{TEXT}/{path}"), &format!("namespaceId=dev&{params}"), "dataId"), found);
     }
     let first = tool.column("/v3/console/cs/history/list", KEY, "id");
+    let numbers = tool.with("User-Agent", "python-httpx2/2.0").column("/v3/console/cs/history/list", KEY, "id");
+    assert_eq!(numbers[0].to_string(), first[0].as_str().unwrap());
     let id = shown["id"].as_str().unwrap();
     let with_context = Tool::at(server.address());
     for (path, twin, params) in [
