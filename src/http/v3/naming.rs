@@ -104,7 +104,6 @@ pub(in crate::http) fn remove_persistent(call: &Call<'_>) -> Result<Step> {
         }
         let mut request = instance::addressed(call)?;
         request.key.ephemeral = false;
-        request.names_kind = true;
         call.change(|app, by| async move {
             instances::deregister(&app, &by, request).await.map(|()| Step::Answer(Reply::ok()))
         })
