@@ -260,8 +260,8 @@ const ALIASES: [(&str, &str); 3] =
 /// Nacos 3 serves these APIs on the port of its console, where they have no context path.
 const ALSO_AT_ROOT: [&str; 2] = ["/v3/console", "/v3/auth"];
 
-/// Returns the context path that applies to the path `sent` on a node with the context path `context`. Whoever has
-/// chosen another one than the default may rely on it to keep requests away, so it then applies to all paths.
+/// Returns the context path that the path `sent` must begin with. That is the node's `context`, or none for the APIs in
+/// `ALSO_AT_ROOT`. A custom context path applies to them too, because its operator may rely on it to keep requests away.
 #[inline]
 pub(crate) fn context_of<'c>(sent: &str, context: &'c str) -> &'c str {
     let context = context.trim_end_matches('/');

@@ -74,7 +74,7 @@ struct Form {
 impl Form {
     fn of(call: &Call<'_>, api: Api) -> Self {
         // `mcp-nacos` 0.7.0 passes entries on as they are, but tells its clients that `id` is a number, so they reject
-        // the string of Nacos. Its requests only name its HTTP library.
+        // the string that Nacos sends. Its `User-Agent` only names its HTTP library, so other users of that get numbers too.
         let has_numeric_ids = call.route.is_console_api && call.agent_text().starts_with("python-httpx2/");
         Self { api, is_wrapped: call.route.is_wrapped, has_numeric_ids }
     }

@@ -1,7 +1,7 @@
 //! Lists the routes below `/v3/console`, the API that Nacos 3 has for its console (`spec/config-service-2x.md` 9).
 //!
 //! Each of them is a copy of a route below `/v3/admin`, its *twin*. So the two always have the same rights and limits,
-//! and wait for the same things in a cluster. A row only names a handler if its parameters or its answer differ.
+//! and wait for the same things in a cluster. A route only has its own handler if its parameters or its answer differ.
 
 use hyper::Method;
 
