@@ -8,8 +8,10 @@ start. This needs Linux and `redis-server`, and takes about five minutes.
 
 import argparse
 import json
+import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -74,12 +76,13 @@ class Server(ABC):
 
     @contextmanager
     def running(self) -> Iterator[int]:
-        """Yields the process id, and kills the server afterwards."""
-        with subprocess.Popen(self.command(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        """Yields the process id, and afterwards kills the server with the children that rewrite Redis' log."""
+        nowhere = subprocess.DEVNULL
+        with subprocess.Popen(self.command(), stdout=nowhere, stderr=nowhere, start_new_session=True) as process:
             try:
                 yield process.pid
             finally:
-                process.kill()
+                os.killpg(process.pid, signal.SIGKILL)
 
     def restart(self, rest_s: float) -> None:
         # This service has got the very last instance.
@@ -127,7 +130,7 @@ class Redis(Server):
             value = json.dumps({"ip": ip, "clusterName": "DEFAULT", "metadata": METADATA} | fields, separators=(",", ":"))
             lines.append(f"HSET {SERVICE.format(number % self.services)} {ip}:8080 '{value}'\r\n")
         self.client("--pipe", given="".join(lines).encode())
-        # Redis syncs its log once a second, and rewrites it in a child process that a kill would leave behind.
+        # Redis syncs its log once a second, and gets the time to finish a rewrite of it.
         time.sleep(2)
         while re.search(rb"(in_progress|rewrite_scheduled):1", self.client("info", "persistence")):
             time.sleep(1)
