@@ -28,6 +28,7 @@ pub(crate) mod kind;
 pub(crate) mod labels;
 pub mod lifetime;
 pub mod member;
+mod metadata;
 pub(crate) mod minimum;
 pub(crate) mod mutes;
 pub(crate) mod overrides;
@@ -58,6 +59,8 @@ use serde::{Deserialize, Serialize};
 use configuration::{Record, RecordKey};
 use fact::Version;
 use lifetime::Lifetime;
+pub use metadata::Metadata;
+pub(crate) use metadata::Text;
 use subscription::{Subscription, SubscriptionKey};
 
 /// The namespace that is used if a request doesn't name one.
@@ -184,51 +187,6 @@ impl InstanceKey {
         } else {
             format!("{}:unknown:{}", self.ip, self.cluster)
         }
-    }
-}
-
-/// Key-value pairs that clients attach to instances, services and clusters. The pairs are sorted by key, and every key
-/// occurs once.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Metadata(Box<[(Box<str>, Box<str>)]>);
-
-impl Metadata {
-    fn of_unsorted(mut pairs: Vec<(Box<str>, Box<str>)>) -> Self {
-        if !pairs.is_sorted_by(|one, next| one.0 < next.0) {
-            // `dedup_by` keeps the first of equal keys, and the sort is stable. So after the reversal, the last value wins.
-            pairs.reverse();
-            pairs.sort_by(|one, other| one.0.cmp(&other.0));
-            pairs.dedup_by(|one, other| one.0 == other.0);
-        }
-        Self(pairs.into())
-    }
-
-    /// Returns the value of `key`, found by binary search.
-    pub fn get(&self, key: &str) -> Option<&str> {
-        let at = self.0.binary_search_by(|(k, _)| k.as_ref().cmp(key)).ok()?;
-        self.0.get(at).map(|(_, v)| v.as_ref())
-    }
-
-    /// Iterates over all key-value pairs in the order of their keys.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
-        self.0.iter().map(|(k, v)| (k.as_ref(), v.as_ref()))
-    }
-
-    /// Returns whether there are no key-value pairs.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns the number of key-value pairs.
-    pub fn len(&self) -> usize {
-        self.0.len()
-    }
-}
-
-impl<K: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(K, V)> for Metadata {
-    /// Sorts the key-value pairs by key. If a key occurs several times, its last value is kept.
-    fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
-        Self::of_unsorted(pairs.into_iter().map(|(k, v)| (k.into(), v.into())).collect())
     }
 }
 

@@ -10,7 +10,7 @@ use super::bounds::check_row_text;
 use super::json;
 use super::lenient::{self, Lenient};
 use crate::error::{Refusal, Result};
-use crate::model::Metadata;
+use crate::model::{Metadata, Text};
 
 /// Prints metadata as a JSON object, in the order of their keys.
 #[derive(Clone, Copy)]
@@ -28,11 +28,11 @@ pub fn write_map(metadata: &Metadata, out: &mut Vec<u8>) {
 }
 
 /// Metadata in a request, as a JSON object.
-type Values<'a> = BTreeMap<String, Lenient<Cow<'a, str>>>;
+type Values<'a> = BTreeMap<Text<'a>, Lenient<Cow<'a, str>>>;
 
 /// Converts a JSON object to metadata. Entries with the value `null` are left out, as in Nacos.
 fn without_nulls(values: Values<'_>) -> Metadata {
-    values.into_iter().filter_map(|(key, value)| Some((key, value.0?))).collect()
+    Metadata::of_sorted(values.into_iter().filter_map(|(key, value)| Some((key.0, value.0?))))
 }
 
 /// Reads metadata from a JSON object or `null`. Structs use this function for a field with
