@@ -314,6 +314,7 @@ fn publish(journal: &Journal, board: &mut Board, entries: Vec<Entry>) {
     for entry in &entries {
         tracing::warn!(target: targets::INCIDENTS, "{}", one_line(&entry.to_string()));
     }
-    let memos = board.take_memos(&entries, (journal.condition().limit_bytes.max(1 << 20) / ROOM_BYTES) as usize);
+    let room = journal.condition().limit_bytes.max(1 << 20) / ROOM_BYTES;
+    let memos = board.take_memos(&entries, room as usize, date_ms());
     journal.record(entries, memos);
 }

@@ -1,6 +1,8 @@
 //! Keeps the [`State`] of each service, gives it its inputs, and says which states have to be compared and stored.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
+
+use foldhash::{HashMap, HashSet};
 
 use super::count::{Count, WEEK_MS};
 use super::sight::{Sight, Week};
@@ -172,16 +174,20 @@ impl Board {
     }
 
     /// Returns the memos to write with the `entries`. States at rest only get one while there is `room` for all states.
-    pub(super) fn take_memos(&mut self, entries: &[Entry], room: usize) -> Vec<Memo> {
+    pub(super) fn take_memos(&mut self, entries: &[Entry], room: usize, now_ms: u64) -> Vec<Memo> {
         let told: HashSet<_> = entries.iter().filter_map(|entry| entry.subject.service()).collect();
         let limit = if self.changed.len() > MAX_STATES { usize::MAX } else { MAX_STORED };
         let mut memos = Vec::new();
         self.changed.retain(|key| {
             let state = self.states.get(key).map(Box::as_ref);
             let is_urgent = state.is_some_and(|state| !state.is_at_rest() || state.written_off_ms.is_some());
-            let may_wait = !is_urgent && !told.contains(key) && memos.len() >= limit;
-            memos.extend((!may_wait).then(|| memos::of(key, state.filter(|_| is_urgent || self.states.len() <= room))));
-            may_wait
+            let is_surplus = !is_urgent && memos.len() >= limit;
+            if !told.contains(key) && (is_surplus || state.is_some_and(|state| state.is_fleeting(now_ms))) {
+                return true;
+            }
+            memos.push(memos::of(key, state.filter(|_| is_urgent || self.states.len() <= room)));
+            self.states.get_mut(key).into_iter().for_each(|state| state.flux_ms = None);
+            false
         });
         memos
     }
@@ -249,7 +255,7 @@ impl Board {
         sights: Vec<Sight>,
         now: Now,
     ) -> Vec<Entry> {
-        let mut by_service = HashMap::<ServiceKey, Vec<Sight>>::new();
+        let mut by_service = HashMap::<ServiceKey, Vec<Sight>>::default();
         for mut sight in sights.into_iter().filter(|sight| !self.is_muted(&sight.service)) {
             sight.series.take().into_iter().for_each(|one| one.put_into(&mut sight.state, now.unstable_ms));
             by_service.entry(sight.service.clone()).or_default().push(sight);

@@ -1,7 +1,6 @@
 //! Keeps the state of each service in a memo of the journal, and reads the memos of the releases up to 0.5.0.
 
-use std::collections::HashMap;
-
+use foldhash::HashMap;
 use serde::Deserialize;
 use serde_json::from_str;
 
@@ -65,7 +64,7 @@ pub(super) fn read(
     stored: [Vec<(String, String)>; 4],
     unstable_ms: u64,
 ) -> (HashMap<ServiceKey, Box<State>>, Vec<Memo>) {
-    let mut states = HashMap::<ServiceKey, Box<State>>::new();
+    let mut states = HashMap::<ServiceKey, Box<State>>::default();
     let mut outdated = Vec::new();
     for (topic, memos) in TOPICS.into_iter().zip(stored) {
         for (key, json) in memos {

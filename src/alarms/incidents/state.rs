@@ -18,6 +18,10 @@ use crate::model::swing::{Fall, Swing};
 
 /// For this many ms after a fall, a member asks the others for their marks.
 const STIRRED_MS: u64 = 10_000;
+/// A service is *in flux* while the pauses between its swings are shorter than this many ms.
+const FLUX_PAUSE_MS: u64 = 2_000;
+/// The memo of a service in flux waits for at most this many ms.
+const FLUX_WAIT_MS: u64 = 10_000;
 
 /// All that a member knows of one service. It is stored and sent to peers as JSON. Times are Unix ms.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -53,6 +57,12 @@ pub(super) struct State {
     /// When the service has had a fall, if that is recent.
     #[serde(skip)]
     pub(super) stirred_ms: Option<u64>,
+    /// When the service has had its latest swing.
+    #[serde(skip)]
+    swung_ms: u64,
+    /// The time of the first swing in flux that no memo has.
+    #[serde(skip)]
+    pub(super) flux_ms: Option<u64>,
     /// Since when the service has been neither down nor low.
     #[serde(skip)]
     whole_ms: Option<u64>,
@@ -68,10 +78,23 @@ pub(super) struct State {
 impl State {
     /// Whether nothing can begin or end before the next swing.
     pub(super) fn is_at_rest(&self) -> bool {
-        let is_timed = self.low_ms.or(self.demanded_ms).or(self.stirred_ms).is_some();
-        let is_waiting = is_timed || self.watch.is_some() || self.minimum > 0;
-        let is_short = self.count.leavers > 0 || (self.count.usable > 0 && self.count.is_halved());
+        self.is_untroubled() && self.stirred_ms.is_none() && self.count.leavers == 0
+    }
+
+    /// Whether nothing points to an incident. Instances may have come, or left in order.
+    fn is_untroubled(&self) -> bool {
+        let is_waiting = self.low_ms.or(self.demanded_ms).is_some() || self.watch.is_some() || self.minimum > 0;
+        let is_short = self.count.usable > 0 && self.count.is_halved();
         !is_waiting && !is_short && self.phase == Phase::Waiting && self.falls.marks.is_empty()
+    }
+
+    /// Whether a memo would only have a count that is about to change again. A start corrects the count anyway.
+    pub(super) fn is_fleeting(&self, now_ms: u64) -> bool {
+        let may_wait = self.flux_ms.is_some_and(|ms| now_ms.abs_diff(ms) < FLUX_WAIT_MS);
+        may_wait
+            && now_ms.abs_diff(self.swung_ms) < FLUX_PAUSE_MS
+            && self.is_untroubled()
+            && self.written_off_ms.is_none()
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -133,6 +156,10 @@ impl State {
     }
 
     pub(super) fn note(&mut self, key: &ServiceKey, mut swing: Swing, now: Now) {
+        if now.ms.abs_diff(self.swung_ms) < FLUX_PAUSE_MS {
+            self.flux_ms.get_or_insert(now.ms);
+        }
+        self.swung_ms = now.ms;
         self.count.change(&swing, now);
         self.counted_ms = self.counted_ms.filter(|_| now.is_settled).or(Some(now.ms));
         self.written_off_ms = None;

@@ -56,7 +56,7 @@ impl Node {
     }
 
     fn publish(&mut self, entries: &[Entry]) {
-        for memo in self.board.take_memos(entries, 1) {
+        for memo in self.board.take_memos(entries, 1, self.now().ms) {
             self.memos.remove(&memo.key);
             self.memos.extend(memo.value.map(|value| (memo.key, value)));
         }
@@ -227,4 +227,21 @@ fn each_story_has_its_messages_on_a_single_node_and_on_each_member() {
         }
     }
     assert!(faults.is_empty(), "{}", faults.join("\n\n"));
+}
+
+#[test]
+fn the_memo_of_a_service_in_flux_waits_unless_an_instance_has_crashed() {
+    let mut nodes = [Node::default()];
+    let mut stored_after = |steps: &str| {
+        play(&mut nodes, steps);
+        let (states, _) = memos::read([nodes[0].memos.clone().into_iter().collect(), vec![], vec![], vec![]], 0);
+        states[&service()].count.usable
+    };
+    assert_eq!(stored_after("start 1-9, wait 40"), 9);
+    assert_eq!(stored_after("stop 9, wait 1"), 8, "a single change doesn't wait");
+    assert_eq!(stored_after("stop 8, wait 1"), 8);
+    assert_eq!(stored_after("wait 2"), 7, "the service has calmed down");
+    let stored: Vec<_> = (10..22).map(|port| stored_after(&format!("start {port}, wait 1"))).collect();
+    assert_eq!(stored, [8, 8, 8, 8, 8, 8, 8, 8, 8, 8, 8, 19]);
+    assert_eq!(stored_after("kill 21, wait 1"), 18);
 }
