@@ -39,7 +39,8 @@ pub(crate) fn needs_zone(host: &str) -> bool {
 
 /// Returns the text that all spellings of `host` have in common.
 pub(crate) fn canonical(host: &str) -> Cow<'_, str> {
-    if !host.bytes().any(|byte| matches!(byte, b':' | b'[' | b'A'..=b'Z')) {
+    // The first test is the cheaper one, and is enough for an IPv4 address.
+    if host.bytes().all(|byte| byte < b':') || !host.bytes().any(|byte| matches!(byte, b':' | b'[' | b'A'..=b'Z')) {
         return host.into();
     }
     ip_of(host).map_or_else(|| host.to_ascii_lowercase(), |ip| ip.to_string()).into()

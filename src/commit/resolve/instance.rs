@@ -5,13 +5,14 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{Resolved, Source, Step, Visible, check_row, connected};
+use crate::commit::stamp;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
 use crate::model::fact::{Stamp, Version};
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_storable_name, is_cluster_name};
 
-/// The most memory that one change of metadata may add to ephemeral instances, in bytes. Each of them gets a copy.
+/// The most memory that one change of metadata may add to ephemeral instances, in bytes. Each may get a copy.
 const MAX_ADDED_BYTES: usize = 64 << 20;
 
 pub(super) fn register(visible: Visible<'_>, key: &InstanceKey, instance: Instance) -> Result<Resolved> {
@@ -43,8 +44,11 @@ pub(super) fn exchange(
 /// Removes instances that live by heartbeats.
 pub(super) fn withdraw(registry: &Registry, keys: &[InstanceKey]) -> Result<Resolved> {
     let mut steps = Vec::new();
-    for key in keys.iter().filter(|key| registry.fact(key).is_none_or(|known| known.connected_client().is_none())) {
-        steps.extend(deregister(registry, key)?.steps);
+    for key in keys {
+        let found = registry.look_up(key);
+        if stamp::known(registry, key, &found).is_none_or(|known| known.connected_client().is_none()) {
+            steps.extend(remove_unconnected(registry, key, found)?.steps);
+        }
     }
     Ok(Resolved::unchecked(steps))
 }
@@ -186,7 +190,10 @@ pub(super) fn deregister(registry: &Registry, key: &InstanceKey) -> Result<Resol
     if let Some(step) = connected::hide(registry, key) {
         return Resolved::steps(vec![step]);
     }
-    let found = registry.look_up(key);
+    remove_unconnected(registry, key, registry.look_up(key))
+}
+
+fn remove_unconnected(registry: &Registry, key: &InstanceKey, found: Lookup) -> Result<Resolved> {
     if found.slot.is_some() {
         return Resolved::steps(vec![Step::remove(key.clone(), found)]);
     }
