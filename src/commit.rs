@@ -103,6 +103,9 @@ const MAX_YIELDS: usize = 16;
 /// A command from the Raft log is never dropped. While the queue is full, it is offered again after this time.
 const FULL_PAUSE: Duration = Duration::from_millis(5);
 
+/// A single node serves within this time after its restore. A member may wait for its peers, and its followers must not.
+const SERVING_WAIT: Duration = Duration::from_millis(100);
+
 /// Settings of the committer.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -353,19 +356,27 @@ pub fn start(
     listeners: Vec<Listener>,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    start_feeding(registry, clock, options, Ephemeral::Restore, listeners, None, progress)
+    let followers = Followers { listeners, feed: None, read_restored: Box::new(|_| {}) };
+    start_feeding(registry, clock, options, Ephemeral::Restore, followers, progress)
         .inspect(|started| started.commit.end_downtime())
 }
 
-/// Like [`start`], but the committer also notes its changes in the `feed` of a journal, and the caller has to
-/// [end the downtime](Commit::end_downtime).
+/// The parts of a node that follow the registry from its restored state on.
+pub(crate) struct Followers {
+    pub(crate) listeners: Vec<Listener>,
+    /// The committer also notes its changes here, for the journal.
+    pub(crate) feed: Option<Arc<Feed>>,
+    /// The committer calls this before its first change. Queries are answered meanwhile, and changes wait.
+    pub(crate) read_restored: Box<dyn FnOnce(&Registry) + Send>,
+}
+
+/// Like [`start`], but with all kinds of followers, and the caller has to [end the downtime](Commit::end_downtime).
 pub(crate) fn start_feeding(
     registry: Arc<Registry>,
     clock: AwakeClock,
     options: Options,
     ephemeral: Ephemeral,
-    listeners: Vec<Listener>,
-    feed: Option<Arc<Feed>>,
+    Followers { listeners, feed, read_restored }: Followers,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     let restore::Restored { store, report: restored, failure, time, notes } =
@@ -394,7 +405,7 @@ pub(crate) fn start_feeding(
     if let Some(reason) = failure {
         committer.note_failure(&reason);
     }
-    let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run());
+    let thread = std::thread::Builder::new().name("commit".into()).spawn(move || committer.run(read_restored));
     let thread = thread.map_err(|e| Error::Setup(format!("can't start the committer thread: {e}")))?;
     let lookout = Arc::default();
     let commit =
@@ -433,10 +444,11 @@ struct Committer {
 }
 
 impl Committer {
-    fn run(mut self) -> Result<()> {
+    fn run(mut self, read_restored: Box<dyn FnOnce(&Registry) + Send>) -> Result<()> {
         let _panic_guard = PanicGuard(self.status.clone());
+        self.await_serving();
+        read_restored(&self.registry);
         let mut looked = Instant::now();
-        self.look_after_store(looked);
         loop {
             let first = match self.deferred.take() {
                 Some(message) => Ok(message),
@@ -449,10 +461,7 @@ impl Committer {
                     self.commit(batch);
                 }
                 Ok(Message::Rows(answer)) => drop(answer.send(self.rows())),
-                Ok(Message::EndDowntime) => {
-                    self.store.prolong_downtime(false);
-                    self.look_after_store(Instant::now());
-                }
+                Ok(Message::EndDowntime) => self.end_downtime(),
                 Ok(Message::Stop) | Err(RecvTimeoutError::Disconnected) => break,
                 Err(RecvTimeoutError::Timeout) => {}
             }
@@ -463,6 +472,26 @@ impl Committer {
             }
         }
         self.close_store()
+    }
+
+    /// Only looks after the store until the node serves, or other work comes. So the end of the downtime is on disk
+    /// before a large registry is read, and a kill meanwhile doesn't prolong it.
+    fn await_serving(&mut self) {
+        let began = Instant::now();
+        self.look_after_store(began);
+        while self.deferred.is_none() && began.elapsed() < SERVING_WAIT {
+            match self.requests.recv_timeout(self.until_upkeep(Instant::now())) {
+                Ok(Message::EndDowntime) => return self.end_downtime(),
+                Ok(other) => self.deferred = Some(other),
+                Err(RecvTimeoutError::Timeout) => self.look_after_store(Instant::now()),
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+        }
+    }
+
+    fn end_downtime(&mut self) {
+        self.store.prolong_downtime(false);
+        self.look_after_store(Instant::now());
     }
 
     /// Lets other threads run as long as they add commands to the queue, because a sync takes the same time for one

@@ -35,7 +35,7 @@ use crate::model::InstanceKey;
 use crate::model::age::PAUSE_MS;
 use crate::model::clock::AwakeClock;
 use crate::model::settings::Switches;
-use crate::registry::{Before, Change, Registry, Service, Slot};
+use crate::registry::{Before, Change, Listing, Registry, Service, Slot};
 use checks::Checks;
 use checks::params::{CheckParams, SharedParams};
 use checks::reach::Reach;
@@ -50,6 +50,8 @@ pub const TICK_MS: u64 = 50;
 /// The clock for heartbeats advances by at most this many ms at once. If more time has passed, the process was
 /// suspended in between. That time must not count, because no heartbeats could arrive.
 const MAX_STEP_MS: u64 = 500;
+/// This many restored instances get their timers between two steps of the clock.
+const RESTORED_AT_ONCE: usize = 10_000;
 
 /// Settings for the expiry of instances and the removal of empty services.
 #[derive(Clone)]
@@ -95,10 +97,17 @@ struct Waiting {
     persistent: Vec<Placed>,
     /// The instances of both kinds that are new since the start.
     added: Vec<Placed>,
+    restored: Option<Arc<Listing>>,
 }
 
 /// A service, and the slot in which it keeps one of its instances.
 type Placed = (Arc<Service>, Arc<Slot>);
+
+fn ephemeral_of(listing: &Listing) -> impl Iterator<Item = Placed> {
+    listing.iter().flat_map(|(service, instances)| {
+        instances.iter().filter(|(slot, _)| slot.is_ephemeral()).map(|(slot, _)| (service.clone(), slot.clone()))
+    })
+}
 
 impl Inbox {
     /// Adds the instances in `changes` whose health has to be watched. Ephemeral instances are added whenever they are
@@ -121,13 +130,23 @@ impl Inbox {
     /// Adds all instances of the registry, so that the health threads begin to watch them. Call this once, when the
     /// node has read its registry from the disk.
     pub fn note_all(&self, registry: &Registry) {
-        let mut waiting = self.0.lock();
-        for service in registry.services() {
-            for slot in service.slots() {
-                let list = if slot.is_ephemeral() { &mut waiting.ephemeral } else { &mut waiting.persistent };
-                list.push((service.clone(), slot));
-            }
+        self.note_restored(Arc::new(registry.listing()));
+    }
+
+    /// Like [`note_all`](Self::note_all). It may come after the start of the health threads, but before any change.
+    pub(crate) fn note_restored(&self, listing: Arc<Listing>) {
+        let mut persistent = Vec::new();
+        for (service, instances) in listing.iter().filter(|(service, _)| service.has_persistent()) {
+            let slots = instances.iter().map(|(slot, _)| slot).filter(|slot| !slot.is_ephemeral());
+            persistent.extend(slots.map(|slot| (service.clone(), slot.clone())));
         }
+        let mut waiting = self.0.lock();
+        waiting.persistent.append(&mut persistent);
+        waiting.restored = Some(listing);
+    }
+
+    fn take_restored(&self) -> Option<Arc<Listing>> {
+        self.0.lock().restored.take()
     }
 
     fn take_ephemeral(&self) -> Vec<Placed> {
@@ -152,8 +171,8 @@ pub struct Health {
 }
 
 impl Health {
-    /// Starts the threads that watch the health of instances. All instances that the node has read from the disk must
-    /// already be in `inbox`. Only those that `reach` allows are checked, `in_flight` at a time.
+    /// Starts the threads that watch the health of instances. They learn of the restored ones through `inbox`.
+    /// Only those that `reach` allows are checked, `in_flight` at a time.
     ///
     /// # Errors
     /// [`Error::Setup`] if a thread can't be started.
@@ -182,8 +201,8 @@ impl Health {
             (is_owner, Box::new(is_cut_off)),
         )?;
         let stop = Arc::new(AtomicBool::new(false));
-        let restored = inbox.0.lock().ephemeral.clone();
         let mut health_loop = HealthLoop {
+            last: Instant::now(),
             takeovers: Takeovers::default(),
             isolation,
             expiry: Expiry::new(
@@ -204,8 +223,7 @@ impl Health {
             counters: counters.clone(),
         };
         let stopping = stop.clone();
-        let thread =
-            std::thread::Builder::new().name("health".into()).spawn(move || health_loop.run(restored, &stopping));
+        let thread = std::thread::Builder::new().name("health".into()).spawn(move || health_loop.run(&stopping));
         let thread = thread.map_err(|e| Error::Setup(format!("can't start the thread for health: {e}")))?;
         Ok(Self { stop, counters, thread, checks })
     }
@@ -229,6 +247,8 @@ struct HealthLoop {
     registry: Arc<Registry>,
     commit: Commit,
     clock: AwakeClock,
+    /// The moment up to which `clock` has been advanced.
+    last: Instant,
     inbox: Inbox,
     expiry: Expiry,
     takeovers: Takeovers,
@@ -244,31 +264,48 @@ struct HealthLoop {
 }
 
 impl HealthLoop {
-    fn run(&mut self, restored: Vec<Placed>, stop: &AtomicBool) {
-        self.takeovers = Takeovers::new(restored, self.ask.clone());
-        let mut last = Instant::now();
+    fn run(&mut self, stop: &AtomicBool) {
         while !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(TICK_MS));
-            let lookout = &self.commit.lookout;
-            let has_member_paused = last.elapsed() > Duration::from_millis(PAUSE_MS) && lookout.is_old(last);
-            if has_member_paused {
-                // Heartbeats and closed connections have waited in the sockets. They are read before the pause is
-                // accounted for, so they date from its beginning, and can't undo an expiry on the peers.
-                self.registry.hearing().begin_waking();
-                while lookout.has_backlog() {
-                    std::thread::sleep(Duration::from_millis(TICK_MS));
-                }
-            }
-            let elapsed_ms = last.elapsed().as_millis() as u64;
-            self.advance(elapsed_ms);
-            if has_member_paused {
-                self.registry.hearing().end_waking(self.clock.now_ms());
-            }
-            // `elapsed_ms` is rounded down to whole milliseconds. So don't set `last` to now, because the
-            // `AwakeClock` would then lose a fraction of a millisecond each time.
-            last += Duration::from_millis(elapsed_ms);
+            self.keep_time();
             self.tick();
         }
+    }
+
+    fn keep_time(&mut self) {
+        let lookout = &self.commit.lookout;
+        let has_member_paused = self.last.elapsed() > Duration::from_millis(PAUSE_MS) && lookout.is_old(self.last);
+        if has_member_paused {
+            // Heartbeats and closed connections have waited in the sockets. They are read before the pause is
+            // accounted for, so they date from its beginning, and can't undo an expiry on the peers.
+            self.registry.hearing().begin_waking();
+            while lookout.has_backlog() {
+                std::thread::sleep(Duration::from_millis(TICK_MS));
+            }
+        }
+        let elapsed_ms = self.last.elapsed().as_millis() as u64;
+        self.advance(elapsed_ms);
+        if has_member_paused {
+            self.registry.hearing().end_waking(self.clock.now_ms());
+        }
+        // `elapsed_ms` is rounded down to whole milliseconds. So don't set `last` to now, because the
+        // `AwakeClock` would then lose a fraction of a millisecond each time.
+        self.last += Duration::from_millis(elapsed_ms);
+    }
+
+    /// Begins to watch the restored ephemeral instances. The clock goes on meanwhile, so that no timeout grows by the
+    /// time that this takes.
+    fn watch_restored(&mut self, listing: &Listing) {
+        let mut takeovers = Takeovers::new(self.ask.clone());
+        for (number, (service, slot)) in ephemeral_of(listing).enumerate() {
+            if number % RESTORED_AT_ONCE == 0 {
+                self.keep_time();
+            }
+            takeovers.add_restored((service.clone(), slot.clone()));
+            self.expiry.watch(&self.registry, service, slot, self.clock.now_ms());
+        }
+        self.takeovers = takeovers.begin(self.clock.now_ms());
+        self.keep_time();
     }
 
     fn advance(&self, elapsed_ms: u64) {
@@ -291,13 +328,17 @@ impl HealthLoop {
     }
 
     fn tick(&mut self) {
+        // These are taken first, so that the restored instances are known if there is any.
+        let added = self.inbox.take_added();
+        if let Some(listing) = self.inbox.take_restored() {
+            self.watch_restored(&listing);
+        }
         let now_ms = self.clock.now_ms();
         for (service, slot) in self.inbox.take_ephemeral() {
             self.expiry.watch(&self.registry, service, slot, now_ms);
         }
         self.reload_switches();
         let enabled = self.switches.health_check_enabled;
-        let added = self.inbox.take_added();
         if enabled {
             added.into_iter().for_each(|added| self.takeovers.note(added, now_ms));
         }

@@ -37,12 +37,13 @@ mod writer;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::commit::date_ms;
 use crate::commit::feed::Feed;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
@@ -57,6 +58,8 @@ pub(crate) use database::Database;
 pub(crate) use entries::{Filter, MAX_PAGE, Page, Visible};
 pub(crate) use lists::{Host, Past, Timeline};
 pub(crate) use look::Look;
+pub(crate) use notes::Contents;
+use notes::Present;
 use writer::{Job, Writer};
 
 /// At most this many readers wait for the journal's thread.
@@ -115,24 +118,32 @@ pub(crate) struct Journal {
 
 impl Journal {
     /// Starts the journal's thread. Call this right after the `registry` was `restored`, before anything changes it.
+    /// The thread waits for the `contents` that the registry has at this moment.
     pub(crate) fn start(
         options: Options,
         (registry, budget, feed): (Arc<Registry>, Arc<DiskBudget>, Arc<Feed>),
         restored: &RestoreReport,
+        contents: Receiver<Contents>,
         last_ending: Ending,
     ) -> Result<Self> {
         let (told, condition, thread) = Default::default();
         let shared = Arc::new(Shared { feed, told, condition, thread });
         let (jobs, waiting) = sync_channel(MAX_JOBS);
         let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
-        let present = notes::Present::of(&registry);
-        let entries = describe::start(present.at_ms, restored, &registry);
+        let at = Instant::now();
+        let at_ms = date_ms();
+        let entries = describe::start(at_ms, restored, &registry);
         // If the journal ends early, a power cut is the likely cause, unless the disk was already refusing writes.
         let could_write = restored.complete_ms == restored.last_alive_ms;
         let loss = if last_ending == Ending::Vanished && could_write { Why::Downtime } else { Why::Room };
-        let start = writer::Start { present, entries, alive_ms: restored.last_alive_ms.unwrap_or_default(), loss };
+        let alive_ms = restored.last_alive_ms.unwrap_or_default();
         let shared_with_thread = shared.clone();
-        let run = move || Writer::run(options, (registry, budget, shared_with_thread), start, &waiting);
+        let run = move || {
+            // Nothing comes if the committer has panicked, which it reports itself.
+            let Ok(contents) = contents.recv() else { return };
+            let start = writer::Start { present: Present { at_ms, at, contents }, entries, alive_ms, loss };
+            Writer::run(options, (registry, budget, shared_with_thread), start, &waiting);
+        };
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);

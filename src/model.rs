@@ -43,6 +43,7 @@ pub(crate) mod return_time;
 pub(crate) mod secret;
 pub mod settings;
 pub mod status;
+pub(crate) mod stored;
 pub mod subscription;
 pub(crate) mod swing;
 pub(crate) mod table;

@@ -8,7 +8,7 @@
 //!
 //! The store on disk is a log of rows, and the registry is the result of applying these rows in order. So only one
 //! method changes stored data: [`Registry::apply`]. It takes a row and returns the [`Change`] that health checks,
-//! pushes and peers have to know about.
+//! pushes and peers have to know about. A start reaches the same state sooner, through `loader`.
 //!
 //! ```text
 //! commit ── Row ──> Registry::apply ── Change ──> health, push, cluster
@@ -35,7 +35,9 @@ mod held;
 pub(crate) mod isolation;
 mod leases;
 pub(crate) mod life;
+mod listing;
 mod lists;
+mod loader;
 mod machines;
 mod names;
 mod namespace;
@@ -59,7 +61,9 @@ pub use digest::fingerprint;
 pub(crate) use hearing::Cut;
 #[doc(hidden)]
 pub use leases::PulseResult;
+pub(crate) use listing::{Listed, Listing};
 pub use lists::{ListForm, ListKey, ServiceView};
+pub(crate) use loader::{Loader, Rest};
 pub use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
 pub use namespace::Namespace;

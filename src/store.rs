@@ -25,6 +25,7 @@
 //! | `datadir` | owns the data folder: the names of all files, and the fence around them |
 //! | `token_key` | reads and writes the generated key that signs login tokens |
 //! | `codec` | turns rows into bytes and back |
+//! | `decoded` | carries rows from the thread that reads the log to the registry |
 //! | `upgrade`, `format1` | convert a folder of the first release |
 //! | `tools` | the commands of `nacre store` |
 //!
@@ -42,6 +43,7 @@ mod alive;
 pub(crate) mod budget;
 pub mod codec;
 pub(crate) mod datadir;
+mod decoded;
 mod error;
 mod format1;
 mod options;
@@ -85,6 +87,7 @@ pub(crate) use datadir::lock::is_locked;
 #[doc(hidden)]
 pub use datadir::replace_file;
 pub(crate) use datadir::utc;
+pub(crate) use decoded::Decoded;
 pub(crate) use error::StoreError;
 pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
 pub use report::{Progress, StoreStats};
@@ -200,18 +203,34 @@ impl Store {
         rows: &mut dyn FnMut(Vec<Row>),
         progress: &dyn Fn(Progress),
     ) -> Result<(Self, RestoreReport)> {
+        Self::open_borrowing(
+            options,
+            wall_now_ms,
+            &mut |mut group| rows(group.drain().map(Row::from).collect()),
+            progress,
+        )
+    }
+
+    /// Like [`open`](Self::open), but the keys of instances borrow their texts.
+    pub(crate) fn open_borrowing(
+        options: Options,
+        wall_now_ms: u64,
+        rows: &mut dyn FnMut(Decoded),
+        progress: &dyn Fn(Progress),
+    ) -> Result<(Self, RestoreReport)> {
         let stats = Arc::new(StoreStats::default());
         if options.durability == Durability::Off {
             let report = RestoreReport { created: true, ..RestoreReport::default() };
             return Ok((Self { options, stats, budget: Arc::default(), disk: None }, report));
         }
         let started = Instant::now();
+        wal::sled::allocate_histograms();
         let old_damage = upgrade::run(&options.dir, progress)?;
         let checkpoint = wal::last_checkpoint(&options.dir);
         let expected_rows = checkpoint.map(|checkpoint| checkpoint.rows);
         let skip_replaced =
             checkpoint.is_some_and(|checkpoint| checkpoint.logged_rows / REPLACED_ROWS_FACTOR > checkpoint.rows);
-        let (mut count, (sender, decoded)) = (0, sync_channel(8));
+        let (mut count, (sender, decoded)) = (0, sync_channel::<Decoded>(32));
         let opened = std::thread::scope(|scope| {
             let dir = &options.dir;
             let reading = scope.spawn(move || {

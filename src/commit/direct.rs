@@ -53,7 +53,7 @@ fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Reco
 
 /// Fills an empty registry with stored rows, as at a start. Returns the time of their latest stamp in µs.
 pub fn restore(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
-    let last_us = restore::apply_rows(registry, rows, now_ms);
-    restore::assume_health(registry, now_ms, |_, _| restore::Assumed::Healthy);
+    let last_us = restore::apply_rows(registry, &Vec::from_iter(rows), now_ms);
+    registry.begin(now_ms);
     last_us
 }

@@ -1,11 +1,14 @@
 //! Fills the registry from the disk when the node starts. The node serves clients only after that, so its first list is
 //! complete. [`restore`] takes five steps:
 //!
-//! 1. **Replay the log.** Its rows are applied to the empty registry in the order in which they were written.
+//! 1. **Replay the log.** A [`Loader`] applies its rows to the empty registry.
 //! 2. **Set the clock.** Every new stamp must be later than the stored ones, even if the system clock was set back.
 //! 3. **Decide the health** of the ephemeral instances, which the log doesn't have (see [`health`]).
 //! 4. **Record damage**, so that later starts still know that something may be missing.
 //! 5. **Open a new generation** of the log. If that fails, the node serves what it has read, and tries again later.
+//!
+//! The timers and the journal need every instance, but no first answer needs them. So they get the restored data
+//! afterwards, through [`Followers`](super::Followers).
 //!
 //! # Why doesn't Nacos do this?
 //! Nacos treats an ephemeral instance as a copy of what its client knows. A server that restarts loads the lists from a
@@ -19,15 +22,19 @@
 mod forget;
 mod health;
 
+use std::sync::Arc;
+use std::time::Instant;
+
 use super::time::ClusterTime;
 use super::{Options, date_us};
 use crate::error::Result;
 use crate::model::configuration::{Record, RecordKey};
+use crate::model::stored::StoredRow;
 use crate::model::{Row, format};
 use crate::os::clock::wall_now_ms;
-use crate::registry::Registry;
-use crate::store::{Progress, RestoreReport, Store, StoreError};
-pub(super) use health::{Assumed, HealthNotes, assume_health};
+use crate::registry::{Loader, Registry, Rest};
+use crate::store::{Decoded, Progress, RestoreReport, Store, StoreError};
+pub(super) use health::HealthNotes;
 
 /// What a start does with the stored ephemeral instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,9 +90,14 @@ impl<'s> Start<'s> {
         now_ms: u64,
         progress: &dyn Fn(Progress),
     ) -> Result<Self> {
+        let began = Instant::now();
         let mut last_us = 0;
-        let mut apply = |rows: Vec<Row>| last_us = last_us.max(apply_rows(registry, rows, now_ms));
-        let (mut store, mut report) = Store::open(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
+        let mut loader = Loader::new(registry, now_ms);
+        let mut apply = |mut rows: Decoded| last_us = last_us.max(load_rows(&mut loader, rows.drain()));
+        let (mut store, mut report) =
+            Store::open_borrowing(options.store.clone(), wall_now_ms(), &mut apply, progress)?;
+        add_in_halves(loader.into_rest(), registry);
+        report.time_ms = began.elapsed().as_millis() as u64;
         store.rest_within(options.max_downtime_ms);
         store.prolong_downtime(true);
         registry.remove_idle();
@@ -125,22 +137,43 @@ impl<'s> Start<'s> {
     }
 
     fn open_generation(&mut self) -> Result<(), StoreError> {
-        self.report.moved_aside = self.store.try_start_generation(&mut self.registry.rows())?;
+        // The rows are only needed after damage.
+        let mut rows = std::iter::once_with(|| self.registry.rows()).flatten();
+        self.report.moved_aside = self.store.try_start_generation(&mut rows)?;
         Ok(())
     }
 }
 
-/// Applies stored rows to the registry, and returns the time of their latest stamp in µs.
-pub(super) fn apply_rows(registry: &Registry, rows: impl IntoIterator<Item = Row>, now_ms: u64) -> u64 {
+/// Gives stored rows to the `loader`, and returns the time of their latest stamp in µs.
+fn load_rows<'t>(loader: &mut Loader<'_>, rows: impl Iterator<Item = StoredRow<'t>>) -> u64 {
     let mut last_us = 0;
-    for row in rows {
-        let mut beat_ms = 0;
-        if let Row::Instance(_, Some(instance)) = &row {
+    loader.load(rows.map(|mut row| {
+        if let StoredRow::Instance(key, instance, _) = &mut row {
             last_us = last_us.max(instance.version.stamp.time_us);
-            // A removed instance is forgotten some time after its removal, whose time isn't stored.
-            beat_ms = if instance.is_listed() { 0 } else { now_ms };
+            if key.ephemeral && !instance.healthy && health::is_flag_stale(instance) {
+                Arc::make_mut(instance).healthy = true;
+            }
         }
-        registry.apply(row, beat_ms, false);
-    }
+        row
+    }));
+    last_us
+}
+
+/// Adds the `rest` to the registry with two threads, because the one that has read the log is done.
+fn add_in_halves(mut rest: Rest, registry: &Registry) {
+    let mut half = rest.split_off_half();
+    std::thread::scope(|scope| {
+        let _ = std::thread::Builder::new().name("restore".into()).spawn_scoped(scope, || half.add_to(registry));
+        rest.add_to(registry);
+    });
+    // This only has work to do if the thread could not be started.
+    half.add_to(registry);
+}
+
+/// Applies stored rows to the registry, and returns the time of their latest stamp in µs.
+pub(super) fn apply_rows(registry: &Registry, rows: &[Row], now_ms: u64) -> u64 {
+    let mut loader = Loader::new(registry, now_ms);
+    let last_us = load_rows(&mut loader, rows.iter().map(StoredRow::from));
+    loader.into_rest().add_to(registry);
     last_us
 }

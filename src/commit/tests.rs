@@ -2,6 +2,7 @@ mod account;
 mod agreed;
 mod broken;
 mod connected;
+mod followers;
 mod ids;
 mod merge;
 mod order;

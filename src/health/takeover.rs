@@ -58,14 +58,21 @@ fn is_undecided((_, slot): &Placed) -> bool {
 }
 
 impl Takeovers {
-    /// Begins with the `restored` ephemeral instances.
-    pub(super) fn new(restored: Vec<Placed>, ask: Option<AskPeers>) -> Self {
-        let mut takeovers = Self { ask, ..Self::default() };
+    pub(super) fn new(ask: Option<AskPeers>) -> Self {
+        Self { ask, ..Self::default() }
+    }
+
+    /// Adds a restored ephemeral instance. Call [`begin`](Self::begin) after the last one.
+    pub(super) fn add_restored(&mut self, placed: Placed) {
         // Any number of processes register the port 0, because they have none.
-        let with_port = restored.into_iter().filter(|(_, slot)| slot.port() > 0);
-        takeovers.earlier = with_port.map(|placed| (takeovers.port_of(&placed.1), placed)).collect();
-        takeovers.earlier.sort_unstable_by_key(|(port, _)| *port);
-        takeovers
+        if placed.1.port() > 0 {
+            self.earlier.push((self.port_of(&placed.1), placed));
+        }
+    }
+
+    pub(super) fn begin(mut self, now_ms: u64) -> Self {
+        self.earlier.sort_unstable_by_key(|(port, _)| *port);
+        Self { forget_ms: now_ms + FORGET_MS, ..self }
     }
 
     fn port_of(&self, slot: &Slot) -> u64 {
@@ -74,6 +81,9 @@ impl Takeovers {
 
     /// Notes an instance that has been added to the registry.
     pub(super) fn note(&mut self, added: Placed, now_ms: u64) {
+        if self.earlier.is_empty() {
+            return;
+        }
         let port = self.port_of(&added.1);
         if at(&self.earlier, port).next().is_some() {
             let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new(), done: 0 };

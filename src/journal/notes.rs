@@ -16,31 +16,39 @@ use crate::commit::feed::{Deed, Note, Noted};
 use crate::model::configuration::RecordKey;
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::model::transition::Transition;
-use crate::model::{Instance, Row, ServiceKey};
-use crate::registry::{Registry, Slot};
+use crate::model::{Row, ServiceKey};
+use crate::registry::{Listed, Listing, Registry};
 
 /// A note adds about this many bytes to the journal, besides the metadata of an instance.
 const NOTE_BYTES: u64 = 250;
 
-type Instances = Vec<(Arc<Slot>, Arc<Instance>)>;
-
-/// What the registry has at one moment. It shares its values with the registry.
+/// What the registry has at one moment.
 pub(super) struct Present {
     pub(super) at_ms: u64,
     /// A reading of the monotonic clock just before `at_ms`. It helps to notice that the system clock was set.
     pub(super) at: Instant,
-    /// The instances of each service. This is `None` if the journal has no room for lists.
-    pub(super) lists: Option<Vec<(ServiceKey, Instances)>>,
-    /// The agreed rows. This is `None` if only the lists of single services were read, to end their gaps.
-    pub(super) rows: Option<Vec<Row>>,
+    pub(super) contents: Contents,
+}
+
+/// The data that the journal compares itself with. They share their values with the registry.
+pub(crate) enum Contents {
+    /// The agreed rows and all lists. The lists are `None` if the journal has no room for them.
+    All { rows: Vec<Row>, lists: Option<Arc<Listing>> },
+    /// The lists of single services, to end their gaps.
+    Lists(Vec<(ServiceKey, Vec<Listed>)>),
+}
+
+impl Contents {
+    pub(crate) fn of(registry: &Registry, listing: Arc<Listing>) -> Self {
+        let mut rows = registry.agreed_rows();
+        rows.retain(|row| !matches!(row, Row::Instance(..) | Row::Configuration(RecordKey::Piece(..), _)));
+        Self::All { rows, lists: Some(listing) }
+    }
 }
 
 impl Present {
     pub(super) fn of(registry: &Registry) -> Self {
-        let mut rows = registry.agreed_rows();
-        rows.retain(|row| !matches!(row, Row::Instance(..) | Row::Configuration(RecordKey::Piece(..), _)));
-        let keys = registry.services().iter().map(|service| service.key().clone()).collect();
-        Self { rows: Some(rows), ..Self::of_lists(registry, keys) }
+        Self::with(Contents::of(registry, Arc::new(registry.listing())))
     }
 
     pub(super) fn of_lists(registry: &Registry, keys: Vec<ServiceKey>) -> Self {
@@ -48,9 +56,12 @@ impl Present {
             let slots = registry.find_service(key).map(|service| service.slots()).unwrap_or_default();
             slots.into_iter().map(|slot| (slot.clone(), slot.instance())).collect()
         };
-        let lists = Some(keys.into_iter().map(|key| (key.clone(), instances(&key))).collect());
-        // The time is read last, so that no change in the lists is later.
-        Self { lists, rows: None, at: Instant::now(), at_ms: date_ms() }
+        Self::with(Contents::Lists(keys.into_iter().map(|key| (key.clone(), instances(&key))).collect()))
+    }
+
+    /// The time is read last, so that no change in the lists is later.
+    fn with(contents: Contents) -> Self {
+        Self { contents, at: Instant::now(), at_ms: date_ms() }
     }
 }
 
@@ -119,35 +130,39 @@ impl Database {
     }
 
     /// Ends gaps with the present state.
-    pub(super) fn catch_up(&mut self, Present { at_ms, lists, rows, .. }: &Present) -> Result<()> {
+    pub(super) fn catch_up(&mut self, Present { at_ms, contents, .. }: &Present) -> Result<()> {
         let is_new = self.memo("journal", "compared")?.is_none();
         // While the lists had no room, they fell behind entries that were written all the same.
         let fills_in = !is_new && self.has_lists()?;
-        if let Some(rows) = rows {
-            self.fill_in(rows, *at_ms, is_new)?;
-            self.keep("journal", "compared", Some(""))?;
-            self.end_gap(None, *at_ms)?;
-        }
-        let Some(lists) = lists else { return self.write_gap(None, *at_ms, Why::Room) };
-        let mut gone = Vec::new();
-        if rows.is_some() {
-            let there: HashSet<_> = lists.iter().map(|(key, _)| key).collect();
-            gone.extend(self.services()?.into_iter().filter(|key| !there.contains(key)).map(|key| (key, Vec::new())));
-        }
-        for (key, instances) in lists.iter().chain(&gone) {
-            let now: List = instances.iter().map(|(slot, instance)| (Place::of(slot), Look::of(instance))).collect();
-            let known = self.set_list(key, *at_ms, &now)?;
-            if rows.is_none() {
-                self.end_gap(Some(key), *at_ms)?;
+        match contents {
+            Contents::All { rows, lists } => {
+                self.fill_in(rows, *at_ms, is_new)?;
+                self.keep("journal", "compared", Some(""))?;
+                self.end_gap(None, *at_ms)?;
+                let Some(lists) = lists else { return self.write_gap(None, *at_ms, Why::Room) };
+                let there: HashSet<_> = lists.iter().map(|(service, _)| service.key()).collect();
+                let gone: Vec<_> = self.services()?.into_iter().filter(|key| !there.contains(key)).collect();
+                for (service, instances) in lists.iter() {
+                    self.catch_up_list(service.key(), instances, *at_ms, fills_in)?;
+                }
+                gone.iter().try_for_each(|key| self.catch_up_list(key, &[], *at_ms, fills_in))
             }
-            let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
-            for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
-                let change = Transition {
-                    before: known.get(place).map(Look::instance),
-                    after: now.get(place).map(Look::instance),
-                };
-                self.add(&describe::instance(*at_ms, &Deed::FOUND, key, place, &change), false)?;
-            }
+            Contents::Lists(lists) => lists.iter().try_for_each(|(key, instances)| {
+                self.catch_up_list(key, instances, *at_ms, fills_in)?;
+                self.end_gap(Some(key), *at_ms)
+            }),
+        }
+    }
+
+    /// Records the present list of a service. If the journal `fills_in`, missed changes of persistent instances get entries.
+    fn catch_up_list(&mut self, key: &ServiceKey, instances: &[Listed], at_ms: u64, fills_in: bool) -> Result<()> {
+        let now: List = instances.iter().map(|(slot, instance)| (Place::of(slot), Look::of(instance))).collect();
+        let known = self.set_list(key, at_ms, &now)?;
+        let places = known.keys().chain(now.keys().filter(|place| !known.contains_key(place)));
+        for place in places.filter(|place| !place.ephemeral && fills_in && known.get(place) != now.get(place)) {
+            let change =
+                Transition { before: known.get(place).map(Look::instance), after: now.get(place).map(Look::instance) };
+            self.add(&describe::instance(at_ms, &Deed::FOUND, key, place, &change), false)?;
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use rusqlite::Result;
 
 use super::alive::{self, Alive};
 use super::database::Database;
-use super::notes::{self, Present};
+use super::notes::{self, Contents, Present};
 use super::{Memo, Options, Shared, describe};
 use crate::commit::feed::{Note, Taken};
 use crate::commit::{clock_error_s, date_ms};
@@ -235,8 +235,11 @@ impl Writer {
         self.follow_back(present.at_ms, 0);
         let (until_ms, gap) = (present.at_ms, Some((self.database.marks.until_ms, Why::Downtime)));
         let keeps_lists = !self.must_give_up_lists() && self.database.has_lists().unwrap_or(false);
-        if !keeps_lists && !self.has_room_for_lists() {
-            present.lists = None;
+        if !keeps_lists
+            && !self.has_room_for_lists()
+            && let Contents::All { lists, .. } = &mut present.contents
+        {
+            *lists = None;
             self.shared.feed.interrupt(until_ms, Why::Room);
         }
         self.write(Batch { entries, gap, present: Some(present), until_ms, ..Batch::default() });

@@ -2,6 +2,7 @@
 //! This module also sets the options of the store and the journal, and logs a summary.
 
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use crate::commit::feed::Feed;
@@ -98,6 +99,7 @@ pub(super) fn start_journal(
     registry: &Arc<Registry>,
     started: &Started,
     feed: Arc<Feed>,
+    contents: Receiver<journal::Contents>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.budget().clone(), feed), &started.restored);
     let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.added.journal;
@@ -112,6 +114,7 @@ pub(super) fn start_journal(
         },
         parts,
         restored,
+        contents,
         started.commit.last_ending,
     )
 }

@@ -20,11 +20,12 @@ use crate::cluster::driver::PendingChanges;
 use crate::cluster::members::Members;
 use crate::cluster::{Cluster, ownership};
 use crate::commit::feed::Feed;
-use crate::commit::{self, Listener};
+use crate::commit::{self, Followers, Listener};
 use crate::error::Result;
 use crate::health::checks::reach::Reach;
 use crate::health::counters::HealthCounters;
 use crate::health::{self, AskPeers, Health, Inbox};
+use crate::journal;
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
 use crate::net::server::Server;
 use crate::os::clock::wall_now_ms;
@@ -126,22 +127,21 @@ impl Parts {
         let options = commit_options(config, &members);
         let ephemeral = restore::ephemeral(config, start)?;
         restore::check_folder(config)?;
-        let listeners = audience.listeners(config);
-        let started = commit::start_feeding(
-            registry.clone(),
-            clock.clone(),
-            options,
-            ephemeral,
-            listeners,
-            Some(feed.clone()),
-            &progress,
-        )?;
+        let (to_journal, contents) = std::sync::mpsc::sync_channel(1);
+        let inbox = audience.health.clone();
+        let read_restored = Box::new(move |registry: &Registry| {
+            let listing = Arc::new(registry.listing());
+            inbox.note_restored(listing.clone());
+            // Nobody receives this if the start has failed meanwhile.
+            let _ = to_journal.send(journal::Contents::of(registry, listing));
+        });
+        let followers = Followers { listeners: audience.listeners(config), feed: Some(feed.clone()), read_restored };
+        let started = commit::start_feeding(registry.clone(), clock.clone(), options, ephemeral, followers, &progress)?;
         drop(progress);
-        let journal = restore::start_journal(config, &registry, &started, feed);
+        let journal = restore::start_journal(config, &registry, &started, feed, contents);
         self.committer = Some((started.commit.clone(), started.thread));
         let journal = self.journal.insert(journal?);
         let restart = restore::finish(config, &registry, &audience.push, &started.restored, started_ms);
-        audience.health.note_all(&registry);
         let state = NodeState::with_journal(config, journal.clone());
         *state.outsiders.servers.write() = accounts::servers(config)?;
         let console = Arc::new(Console::with_state(restart, audience.console.clone(), started.stats, state.clone()));

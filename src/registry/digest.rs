@@ -93,10 +93,15 @@ fn hash_metadata(metadata: Option<&Metadata>, hasher: &mut impl Hasher) {
 /// is the hash of the address of the instance. The digest of a persistent instance only depends on its address and its
 /// health, because Raft keeps everything else equal on all nodes.
 pub fn of_instance(address: u64, ephemeral: bool, instance: &Instance) -> u64 {
+    with_fingerprint(address, ephemeral, instance, if ephemeral { fingerprint(instance) } else { 0 })
+}
+
+/// Like [`of_instance`], for a caller that has the [`fingerprint`] of the instance.
+pub(super) fn with_fingerprint(address: u64, ephemeral: bool, instance: &Instance, fingerprint: u64) -> u64 {
     hash(|hasher| {
         (address, instance.healthy).hash(hasher);
         if ephemeral {
-            (instance.version, fingerprint(instance)).hash(hasher);
+            (instance.version, fingerprint).hash(hasher);
         }
     })
 }

@@ -21,7 +21,7 @@ use super::change::Before;
 use super::cluster::ClusterEntry;
 use super::lists::{ListKey, Lists, ServiceView};
 use super::numbers::Numbers;
-use super::slot::Slot;
+use super::slot::{Derived, Slot};
 use super::{DatedList, digest, fitting_capacity};
 use crate::model::clock::Now;
 use crate::model::fact::Fact;
@@ -103,7 +103,12 @@ fn hash_slot(slot: &Arc<Slot>) -> u64 {
 
 impl State {
     fn find(&self, cluster: &str, ip: &str, port: i32, ephemeral: bool) -> Option<&Arc<Slot>> {
-        self.slots.find(hash(cluster, ip, port, ephemeral), |slot| {
+        self.find_hashed(hash(cluster, ip, port, ephemeral), cluster, ip, port, ephemeral)
+    }
+
+    #[inline]
+    fn find_hashed(&self, hash: u64, cluster: &str, ip: &str, port: i32, ephemeral: bool) -> Option<&Arc<Slot>> {
+        self.slots.find(hash, |slot| {
             slot.port() == port && slot.is_ephemeral() == ephemeral && slot.ip() == ip && **slot.cluster() == *cluster
         })
     }
@@ -113,6 +118,12 @@ impl State {
     fn current(&self, key: &InstanceKey, found: Option<Arc<Slot>>) -> Option<Arc<Slot>> {
         let found = found.filter(|slot| !slot.is_gone());
         found.or_else(|| self.find(&key.cluster, &key.ip, key.port, key.ephemeral).cloned())
+    }
+
+    fn insert(&mut self, hash: u64, slot: Arc<Slot>) {
+        self.ensure_cluster(slot.cluster()).instances += 1;
+        self.persistent += usize::from(!slot.is_ephemeral());
+        self.slots.insert_unique(hash, slot, hash_slot);
     }
 
     fn cluster(&self, name: &str) -> Option<&ClusterEntry> {
@@ -126,6 +137,8 @@ impl State {
         let index = known.unwrap_or(self.clusters.len());
         if known.is_none() {
             let times = Arc::default();
+            // Most services have one cluster, and a vector would make room for four.
+            self.clusters.reserve_exact(usize::from(self.clusters.is_empty()));
             self.clusters.push(ClusterEntry { name: name.clone(), settings: None, times, instances: 0 });
         }
         &mut self.clusters[index]
@@ -520,15 +533,34 @@ impl Service {
             return (slot, Before::Other(before));
         }
         state.numbers.note(key.ephemeral, None, Some(&instance));
-        let cluster = state.ensure_cluster(&key.cluster);
-        cluster.instances += 1;
-        let name = cluster.name.clone();
-        let slot = Arc::new(Slot::new(name, key, instance, now_ms, self.version.load(Ordering::Relaxed)));
+        let name = state.ensure_cluster(&key.cluster).name.clone();
+        let derived = Derived::of(&instance);
+        let born = self.version.load(Ordering::Relaxed);
+        let slot = Arc::new(Slot::new(name, key.into(), instance, derived, now_ms, born));
         self.digest.fetch_add(slot.digest(), Ordering::Relaxed);
-        state.slots.insert_unique(hash_slot(&slot), slot.clone(), hash_slot);
-        state.persistent += usize::from(!slot.is_ephemeral());
+        state.insert(hash_slot(&slot), slot.clone());
         self.changed();
         (slot, Before::Missing)
+    }
+
+    /// Adds instances whose ids are no numbers. Returns those whose address is taken, which it leaves out.
+    pub(super) fn add_missing(&self, slots: Vec<Arc<Slot>>) -> Vec<Arc<Slot>> {
+        let mut state = self.state.write();
+        state.slots.reserve(slots.len(), hash_slot);
+        // This short loop comes first, because it has the memory of all slots fetched at once.
+        self.digest.fetch_add(slots.iter().map(|slot| slot.digest()).fold(0, u64::wrapping_add), Ordering::Relaxed);
+        let hashes: Vec<_> = slots.iter().map(hash_slot).collect();
+        let mut left_out = Vec::new();
+        for (slot, hash) in slots.into_iter().zip(hashes) {
+            if state.find_hashed(hash, slot.cluster(), slot.ip(), slot.port(), slot.is_ephemeral()).is_some() {
+                self.digest.fetch_sub(slot.digest(), Ordering::Relaxed);
+                left_out.push(slot);
+            } else {
+                state.insert(hash, slot);
+            }
+        }
+        self.changed();
+        left_out
     }
 
     /// Removes an instance and returns it, or returns `None` if there is no such instance. `found` is the result of an

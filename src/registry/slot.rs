@@ -20,6 +20,7 @@ use super::digest;
 use crate::model::address::is_same;
 use crate::model::command::Presumption;
 use crate::model::fact::SAME_BEAT_MS;
+use crate::model::stored::KeyRef;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 
 /// A registered instance, together with the time of its last heartbeat. When a request replaces the content of the
@@ -88,18 +89,38 @@ fn lateness_ms(instance: &Instance) -> u32 {
     (instance.beat_timeout_ms() / 5 * 2).try_into().unwrap_or(u32::MAX)
 }
 
+/// What a new slot derives from the content of its instance. The health and the version don't matter for it.
+#[derive(Clone, Copy)]
+pub(super) struct Derived {
+    fingerprint: u64,
+    lateness_ms: u32,
+}
+
+impl Derived {
+    pub(super) fn of(instance: &Instance) -> Self {
+        Self { fingerprint: digest::fingerprint(instance), lateness_ms: lateness_ms(instance) }
+    }
+}
+
 impl Slot {
-    pub(super) fn new(cluster: Arc<str>, key: &InstanceKey, instance: Arc<Instance>, now_ms: u64, born: u64) -> Self {
-        let address = digest::of_address(&cluster, &key.ip, key.port, key.ephemeral);
+    pub(super) fn new(
+        cluster: Arc<str>,
+        key: KeyRef<'_>,
+        instance: Arc<Instance>,
+        derived: Derived,
+        now_ms: u64,
+        born: u64,
+    ) -> Self {
+        let address = digest::of_address(&cluster, key.ip, key.port, key.ephemeral);
         // A peer only has an unhealthy instance without any sign of life if it has restored it. That says nothing if the
         // client or an operator has declared it unhealthy.
         let is_dead =
             now_ms == 0 && key.ephemeral && !instance.healthy && instance.may_be_healthy() && !instance.is_marked();
         Self {
-            digest: AtomicU64::new(digest::of_instance(address, key.ephemeral, &instance)),
-            lateness_ms: AtomicU32::new(lateness_ms(&instance)),
+            digest: AtomicU64::new(digest::with_fingerprint(address, key.ephemeral, &instance, derived.fingerprint)),
+            lateness_ms: AtomicU32::new(derived.lateness_ms),
             cluster,
-            ip: key.ip.as_ref().into(),
+            ip: key.ip.into(),
             port: key.port,
             ephemeral: key.ephemeral,
             usable_s: AtomicU32::new(0),

@@ -4,14 +4,19 @@
 //! The format of a row follows from the types in [`crate::model`], because serde derives it. These types may only
 //! grow by new variants at the end (see `model::format`). The test `golden_bytes` fails after any other change.
 
+use std::hash::BuildHasher;
+use std::sync::Arc;
+
 use bincode::Options;
+use foldhash::fast::FixedState;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::StoreError;
 use crate::error::{Error, Result};
 use crate::model::format;
-use crate::model::{MAX_ROW_BYTES, Row};
+use crate::model::stored::{Origin, StoredRow};
+use crate::model::{Instance, MAX_ROW_BYTES, Row};
 
 /// Each stored row begins with two big-endian `u32` numbers: the length of the row and the length of its key.
 const HEAD_BYTES: usize = 8;
@@ -21,6 +26,13 @@ const VERSION_BYTES: usize = 19;
 /// A tombstone is a row that remembers a removed instance. It takes this many bytes in addition to the key and the
 /// version of the instance.
 const TOMBSTONE_BYTES: u64 = 15;
+/// The first byte of an encoded [`Row::Instance`].
+const INSTANCE_VARIANT: u8 = 0;
+/// The first byte of an optional value that is there.
+const SOME: u8 = 1;
+/// A [`Decoder`] remembers this many instances, of up to this many bytes each.
+const RECENT_INSTANCES: usize = 1_024;
+const MAX_RECENT_BYTES: usize = 2_048;
 
 fn format() -> impl Options {
     bincode::DefaultOptions::new().reject_trailing_bytes()
@@ -72,6 +84,59 @@ impl Encoded<'_> {
             bincode::ErrorKind::Custom(text) if text.contains("variant index") => StoreError::UnknownKind,
             other => format!("a row can't be decoded: {other}").into(),
         })
+    }
+}
+
+/// Decodes the rows of a whole log. Many instances only differ in their key and their version, which is their last
+/// field. So the decoder remembers recent instances with the bytes before that field, and copies one that has the same.
+pub(super) struct Decoder {
+    recent: Vec<Option<Original>>,
+    /// The number of instances that were decoded in full.
+    count: u64,
+}
+
+#[derive(Clone)]
+struct Original {
+    /// The encoded instance without its version.
+    bytes: Box<[u8]>,
+    instance: Instance,
+    origin: Origin,
+}
+
+impl Decoder {
+    pub(super) fn new() -> Self {
+        Self { recent: vec![None; RECENT_INSTANCES], count: 0 }
+    }
+
+    pub(super) fn decode<'b>(&mut self, row: Encoded<'b>) -> Result<StoredRow<'b>, StoreError> {
+        match self.decode_instance(row) {
+            Some(instance) => Ok(instance),
+            None => row.decode().map(StoredRow::Other),
+        }
+    }
+
+    /// Returns `None` for a removal, for a row of another kind, and for one that can't be decoded.
+    fn decode_instance<'b>(&mut self, Encoded { key, row }: Encoded<'b>) -> Option<StoredRow<'b>> {
+        let value = row.get(key.len()..)?.strip_prefix(&[SOME])?;
+        let key = format().deserialize(key.strip_prefix(&[INSTANCE_VARIANT])?).ok()?;
+        // Where the version begins is not known yet, so the hash leaves out the longest one.
+        let hash = FixedState::default().hash_one(value.get(..value.len().saturating_sub(VERSION_BYTES))?);
+        let place = self.recent.get_mut(hash as usize % RECENT_INSTANCES)?;
+        if let Some(Original { bytes, instance, origin }) = place
+            && let Some(version) = value.strip_prefix(&**bytes)
+        {
+            let copy = Instance { version: format().deserialize(version).ok()?, ..instance.clone() };
+            return Some(StoredRow::Instance(key, Arc::new(copy), Some(*origin)));
+        }
+        let instance: Instance = format().deserialize(value).ok()?;
+        self.count += 1;
+        let origin = Origin(self.count);
+        if value.len() <= MAX_RECENT_BYTES {
+            let version_bytes = format().serialized_size(&instance.version).ok()? as usize;
+            let bytes = value.get(..value.len().checked_sub(version_bytes)?)?.into();
+            *place = Some(Original { bytes, instance: instance.clone(), origin });
+        }
+        Some(StoredRow::Instance(key, Arc::new(instance), Some(origin)))
     }
 }
 

@@ -26,7 +26,7 @@ impl Start<'_> {
         if let Err(error) = self.store.try_append(&rows).map_err(StoreError::into_error) {
             return Err(Error::Setup(format!("--forget-instances: {}", failure.unwrap_or(error.into()))));
         }
-        apply_rows(self.registry, rows, self.now_ms);
+        apply_rows(self.registry, &rows, self.now_ms);
         self.registry.remove_idle();
         tracing::warn!(instances, "--forget-instances has erased the ephemeral instances");
         self.report.rows = self.registry.row_count() as u64;

@@ -23,13 +23,13 @@ use foldhash::HashMap;
 use super::Start;
 use crate::model::command::Presumption;
 use crate::model::{Instance, Row};
-use crate::registry::{Registry, Service, Slot};
+use crate::registry::{Lookup, Registry, Service, Slot};
 use crate::store::Durability;
 use crate::store::datadir::DataDir;
 
 /// The health of a restored ephemeral instance until its client is heard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::commit) enum Assumed {
+enum Assumed {
     Healthy,
     Unhealthy,
     Dead(Presumption),
@@ -53,58 +53,52 @@ pub(in crate::commit) struct HealthNotes {
 }
 
 impl Start<'_> {
+    /// Timeouts start now, because the node heard no heartbeats while it was down.
     pub(super) fn decide_health(&mut self) -> HealthNotes {
+        self.registry.begin(self.now_ms);
         let has_notes = self.options.store.durability != Durability::Off && !self.registry.is_member();
         let mut notes = HealthNotes { dir: has_notes.then(|| DataDir::at(&self.options.store.dir)), ..<_>::default() };
         let at_stop = notes.take_unhealthy(self.report.last_alive_ms);
         notes.read_presumptions(&mut self.store);
         let was_long = self.report.downtime_ms.is_some_and(|ms| ms > self.options.max_downtime_ms);
         let machines = notes.read_machines();
-        let dead = assume_health(self.registry, self.now_ms, |service, slot| {
-            if machines.contains(slot.ip()) {
-                self.registry.note_origin(slot, true);
+        let is_any_named = was_long || !at_stop.is_empty() || !notes.cells.is_empty() || !machines.is_empty();
+        let services = if is_any_named { self.registry.services() } else { Vec::new() };
+        for service in services {
+            for slot in service.slots() {
+                if !slot.is_ephemeral() || slot.with(Instance::is_marked) {
+                    continue;
+                }
+                if machines.contains(slot.ip()) {
+                    self.registry.note_origin(&slot, true);
+                }
+                let cause = if was_long { Some(Presumption::Restored) } else { notes.presumption(&service, &slot) };
+                let assumed = cause.map_or_else(|| at_stop.of(&service, &slot), Assumed::Dead);
+                notes.is_behind |= matches!(assumed, Assumed::Dead(_));
+                self.report.unhealthy_until_beat += u64::from(was_long && slot.with(Instance::may_be_healthy));
+                assume(self.registry, &service, &slot, assumed);
             }
-            let cause = if was_long { Some(Presumption::Restored) } else { notes.presumption(service, slot) };
-            let assumed = cause.map_or_else(|| at_stop.of(service, slot), Assumed::Dead);
-            notes.is_behind |= matches!(assumed, Assumed::Dead(_));
-            assumed
-        });
+        }
         notes.note_restored_machines(self.registry, machines.len());
-        self.report.unhealthy_until_beat = if was_long { dead } else { 0 };
         // Save before the store records that the node is alive. After that, a further start would see a short downtime.
         notes.save_presumptions(self.registry, &mut self.store);
         notes
     }
 }
 
-/// Gives the restored ephemeral instances their health. Their timeouts start at `now_ms`, because the node heard no
-/// heartbeats while it was down. Returns the number of instances that are only unhealthy because they are presumed dead.
-pub(in crate::commit) fn assume_health(
-    registry: &Registry,
-    now_ms: u64,
-    mut assume: impl FnMut(&Service, &Slot) -> Assumed,
-) -> u64 {
-    registry.begin(now_ms);
-    let mut unhealthy = 0;
-    for service in registry.services() {
-        for slot in service.slots() {
-            // Replaying a row with a stale flag may have caused a presumption.
-            slot.end_presumption();
-            let before = slot.instance();
-            if !slot.is_ephemeral() || before.is_marked() {
-                continue;
-            }
-            let assumed = assume(&service, &slot);
-            let is_unhealthy = assumed != Assumed::Healthy;
-            unhealthy += u64::from(matches!(assumed, Assumed::Dead(_)) && before.may_be_healthy());
-            if before.healthy == is_unhealthy && before.may_be_healthy() {
-                let instance = Arc::new(Instance { healthy: !is_unhealthy, ..(*before).clone() });
-                registry.apply(Row::Instance(slot.key(service.key()), Some(instance)), 0, false);
-            }
-            if let Assumed::Dead(cause) = assumed {
-                slot.presume_dead(slot.last_beat_ms(), cause);
-            }
-        }
+/// Whether the stored health of an ephemeral instance says nothing, because it only depends on signs of life.
+pub(super) fn is_flag_stale(instance: &Instance) -> bool {
+    instance.is_listed() && !instance.is_marked() && instance.may_be_healthy()
+}
+
+/// Gives a restored ephemeral instance the health that is `assumed` for it.
+fn assume(registry: &Registry, service: &Arc<Service>, slot: &Arc<Slot>, assumed: Assumed) {
+    if assumed != Assumed::Healthy && slot.with(|known| known.healthy && known.may_be_healthy()) {
+        let instance = Arc::new(slot.with(|known| Instance { healthy: false, ..known.clone() }));
+        let found = Lookup { service: Some(service.clone()), slot: Some(slot.clone()) };
+        registry.apply_found(Row::Instance(slot.key(service.key()), Some(instance)), found, 0, false);
     }
-    unhealthy
+    if let Assumed::Dead(cause) = assumed {
+        slot.presume_dead(slot.last_beat_ms(), cause);
+    }
 }

@@ -33,8 +33,9 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
     let (registry, inbox, at_port) = (Registry::default(), Inbox::default(), |name| key(name, IP, 80));
     let row = |key| Row::Instance(key, Some(Arc::default()));
     direct::restore(&registry, [at_port("a"), at_port("b"), key("a", IP, 0)].map(row), START_MS);
-    inbox.note_all(&registry);
-    let (mut takeovers, mut told) = (Takeovers::new(inbox.take_ephemeral(), ask), None);
+    let mut takeovers = Takeovers::new(ask);
+    crate::health::ephemeral_of(&registry.listing()).for_each(|placed| takeovers.add_restored(placed));
+    let (mut takeovers, mut told) = (takeovers.begin(START_MS), None);
     for second in 0..40 {
         let (now_ms, mut is_full) = (START_MS + second * 1_000, false);
         let stamp = Stamp { time_us: now_ms * 1_000, node: 0 };

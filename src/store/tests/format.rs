@@ -53,3 +53,31 @@ fn no_bytes_make_it_panic() {
         let _ = codec::read(&framed, &mut Vec::new());
     }
 }
+
+#[test]
+fn a_decoder_that_copies_recent_instances_gives_the_stored_rows() {
+    use crate::model::fact::{Stamp, Version};
+    let mut rows = Vec::new();
+    for (time_us, node, mark) in
+        [(0, 0, 0), (1, 300, 1), (u64::MAX, u32::MAX, 1 << 31), (1 << 50, 70_000, 1 << 31), (0, 0, 0)]
+    {
+        for mut row in [every_form(), every_setting(), every_subscription()].concat() {
+            if let Row::Instance(_, Some(instance)) = &mut row {
+                Arc::make_mut(instance).version = Version { stamp: Stamp { time_us, node }, mark };
+            }
+            rows.extend([row.clone(), row.removal(), row]);
+        }
+    }
+    let mut decoder = codec::Decoder::new();
+    for row in rows {
+        let mut bytes = Vec::new();
+        codec::push(&mut bytes, &row).unwrap();
+        let mut decode = |bytes: &[u8]| decoder.decode(codec::split(bytes).next().unwrap().unwrap()).map(Row::from);
+        assert_eq!(codec::encode(&decode(&bytes).unwrap()).unwrap(), codec::encode(&row).unwrap());
+
+        let length = u32::from_be_bytes(bytes[..4].try_into().unwrap());
+        bytes[..4].copy_from_slice(&(length + 1).to_be_bytes());
+        bytes.push(0);
+        assert!(decode(&bytes).is_err(), "a byte after {row:?}");
+    }
+}

@@ -1,6 +1,6 @@
 //! Reads the log when the node starts, and turns its batches back into rows.
 //!
-//! The replay runs on a thread of its own. It sends the rows in groups of 1,000 to the committer thread, which applies
+//! The replay runs on a thread of its own. It sends the rows in small groups to the committer thread, which applies
 //! them while the next ones are decoded. When later rows have replaced most rows of the log, the log is read twice: the
 //! first pass finds the newest row of each key, and the second pass decodes only those rows.
 
@@ -9,27 +9,33 @@ use std::sync::mpsc::SyncSender;
 use super::WalReport;
 use super::newest::Newest;
 use crate::error::Result;
-use crate::model::Row;
 use crate::store::datadir::DataDir;
-use crate::store::{RowTotals, StoreError, codec, wal};
+use crate::store::{Decoded, RowTotals, StoreError, codec, wal};
 
-/// Decoded rows are sent to the committer in groups of this size.
-const ROWS_PER_MESSAGE: usize = 1_000;
+/// Decoded rows are sent to the committer in groups of this size. Much larger ones don't stay in the caches.
+const ROWS_PER_MESSAGE: usize = 250;
 
 /// A running replay of the log, which restores the stored rows when the node starts.
 pub(in crate::store) struct Replay {
     /// Decoded rows that haven't been sent yet. Another thread receives the rows and applies them.
-    rows: Vec<Row>,
+    rows: Decoded,
+    decoder: codec::Decoder,
     /// Number and size of all rows that have been read so far, including the skipped ones.
     pub(in crate::store) totals: RowTotals,
     /// The number of the last batch that was read, or 0 before the first one.
     pub(in crate::store) last_batch: u64,
-    sender: SyncSender<Vec<Row>>,
+    sender: SyncSender<Decoded>,
 }
 
 impl Replay {
-    pub(in crate::store) fn new(sender: SyncSender<Vec<Row>>) -> Self {
-        Self { rows: Vec::new(), totals: RowTotals::default(), last_batch: 0, sender }
+    pub(in crate::store) fn new(sender: SyncSender<Decoded>) -> Self {
+        Self {
+            rows: Decoded::default(),
+            decoder: codec::Decoder::new(),
+            totals: RowTotals::default(),
+            last_batch: 0,
+            sender,
+        }
     }
 
     /// Reads the log in `folder` and sends its rows in order to the thread that applies them. If `skip_replaced` is
@@ -75,7 +81,7 @@ impl Replay {
             let row = row?;
             count += 1;
             if newest.is_none_or(|newest| !newest.is_replaced(row.key, batch)) {
-                self.rows.push(row.decode()?);
+                self.rows.push(self.decoder.decode(row)?);
             }
         }
         Ok(count)
@@ -83,6 +89,6 @@ impl Replay {
 
     fn send(&mut self) {
         // Sending fails only when the start of the node has been given up. Nobody needs the rows then.
-        let _ = self.sender.send(std::mem::take(&mut self.rows));
+        let _ = self.sender.send(self.rows.take());
     }
 }

@@ -251,6 +251,13 @@ pub(crate) fn wait_until_closed(dir: &Path, patience: Duration) {
     }
 }
 
+/// Lets sled allocate its unused histograms, which take 21 MiB of zeros. Call this before a log is read: untouched
+/// memory is zero already, but what has been freed has to be cleared, and then stays resident.
+pub(in crate::store) fn allocate_histograms() {
+    // With sled's default features, the profile is empty and nothing is printed.
+    drop(sled::Config::new().print_profile_on_drop(true));
+}
+
 /// Opens a temporary database in the empty folder `dir`.
 ///
 /// When sled closes such a database, it removes the folder at the path that it was given. So it gets a path that leads

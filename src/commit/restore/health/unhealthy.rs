@@ -74,8 +74,12 @@ impl HealthNotes {
 }
 
 impl Unhealthy {
+    pub(super) fn is_empty(&self) -> bool {
+        self.instances.is_empty()
+    }
+
     pub(super) fn of(&self, service: &Service, slot: &Slot) -> Assumed {
-        if self.instances.is_empty() {
+        if self.is_empty() {
             return Assumed::Healthy;
         }
         match (service.number(), slot.address()) {
