@@ -3,7 +3,7 @@
 `nacre load` registers ten instances in each service. Redis gets them in the same order, as JSON in a hash for each
 service, with `appendonly yes` and otherwise its defaults. The servers then take turns. A time runs from the start of
 the process to its first answer that lists a service, and that list must be complete. Memory is read after the last
-start. This needs Linux and `redis-server`, and takes about five minutes.
+start. This needs Linux and `redis-server`, and takes about two minutes.
 """
 
 import argparse
@@ -123,11 +123,12 @@ class Redis(Server):
         return subprocess.run(command, input=given, check=True, capture_output=True).stdout
 
     def fill(self) -> None:
-        fields = {"port": 8080, "weight": 1.0, "healthy": True, "enabled": True, "ephemeral": True}
+        fields: dict[str, object] = {"port": 8080, "weight": 1.0, "healthy": True, "enabled": True, "ephemeral": True}
+        fields |= {"clusterName": "DEFAULT", "metadata": METADATA}
         lines = []
         for number in range(self.instances):
             ip = str(FIRST_IP + number)
-            value = json.dumps({"ip": ip, "clusterName": "DEFAULT", "metadata": METADATA} | fields, separators=(",", ":"))
+            value = json.dumps({"ip": ip} | fields, separators=(",", ":"))
             lines.append(f"HSET {SERVICE.format(number % self.services)} {ip}:8080 '{value}'\r\n")
         self.client("--pipe", given="".join(lines).encode())
         # Redis syncs its log once a second, and gets the time to finish a rewrite of it.
@@ -159,7 +160,7 @@ def compare(servers: list[Server], rounds: int, rest_s: float) -> None:
         print(
             f"{server.instances:>9,} instances  {server.name:8}  {median(times_s):.3f} s"
             f" ({min(times_s):.3f} to {max(times_s):.3f})  {ratio:.2f} of Redis"
-            f"  {server.memory_bytes / 2**20:4.0f} MiB, {server.memory_bytes / server.instances:.0f} bytes per instance",
+            f"  {server.memory_bytes / 2**20:4.0f} MiB",
             flush=True,
         )
 
