@@ -19,6 +19,7 @@ HERE = Path(__file__).resolve().parent
 ITEMS = sorted(file.stem.removeprefix("test_") for file in HERE.glob("test_*.py"))
 # tests/README.md names these versions.
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd=3.4", "kubernetes-helm=4.2", "docker-compose=5"]
+PACKAGES += ["actionlint=1.7"]
 TOOLS = CACHE / "-".join(["kubernetes", *(package.partition("=")[2] for package in PACKAGES)])
 # No packet leaves these namespaces, and no process or mount outlives them.
 ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -26,7 +27,7 @@ ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc
 
 def obstacle():
     """Returns why the tests can't run on this machine, if they can't."""
-    needed = ["unshare", "ip", "buildah", "debootstrap", "openssl", "promtool"]
+    needed = ["unshare", "ip", "buildah", "debootstrap", "openssl", "promtool", "docker-registry"]
     for program in needed if (TOOLS / "installed").exists() else [*needed, "micromamba"]:
         if not shutil.which(program):
             return f"{program} is missing"
