@@ -38,6 +38,8 @@ struct Trace {
 impl Trace {
     /// Attaches strace to the node. The error says why this is not possible.
     fn of(server: &Server) -> Result<Self, String> {
+        // A node may be ready before it has synced the end of its downtime. A backup waits behind that sync.
+        server.fetch("/v1/backup").expect_ok("a backup");
         let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
         let messages = folder.path().join("messages");
         let errors = File::create(&messages).map_err(|error| error.to_string())?;
