@@ -52,13 +52,21 @@ impl Interval {
         };
         let margin = if pairs < BLOCKS { f64::NAN } else { DRIFT.max(QUANTILE * error(BLOCKS).max(error(pairs))) };
         let is_sharp = pairs >= MIN_PAIRS && margin <= GOAL;
-        Self { estimate, low: estimate - margin, high: estimate + margin, is_sharp }
+        // No ratio of rates is negative. Unlike `max`, `clamp` keeps a `NaN`.
+        Self { estimate, low: (estimate - margin).clamp(0.0, f64::INFINITY), high: estimate + margin, is_sharp }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wide_interval_ends_at_zero() {
+        let wide = Interval::of(&[0.1, 0.1, 0.1, 0.1, 0.1, 6.0], &[1.0; 6]);
+        assert_eq!(Interval::cells(Some(wide)), ["1.08", "0.00 to 3.61"]);
+        assert!(Interval::of(&[1.0], &[1.0]).low.is_nan());
+    }
 
     #[test]
     fn intervals_hold_the_true_ratio_as_often_as_they_claim() {
