@@ -78,6 +78,8 @@ fn warnings() -> String {
     let mut text = table_head(&["names that begin with", "values without a warning", "why they have no effect"]);
     for expected in &EXPECTATIONS {
         let (names, harmless) = (code_list(expected.names.split_whitespace()), code_list(expected.harmless));
+        // Markdown has no empty code.
+        let harmless = harmless.replace("``", "blank");
         text += &format!("| {names} | {harmless} | {} |\n", cell(expected.advice));
     }
     text += "\n";
