@@ -46,6 +46,21 @@ for (const [fault, size] of [["stop", 1], ["hang", 3]]) {
   });
 }
 
+test("a refusal just before an outage costs no instance", async (t) => {
+  const directory = await startDirectory(t);
+  const node = await startNode(t, { ...directory.properties, [TTL]: 4 });
+  await permit(node, "shop");
+  assert.equal((await send(node, "POST ns/instance", { ...at(1), ...BOB })).status, 200);
+  const beat = async () => (await send(node, "PUT ns/instance/beat", { ...at(1), ...BOB })).status;
+  directory.remove("bob");
+  await becomes(beat, 403);
+  await directory.stop();
+  const timer = setInterval(() => beat().catch(() => {}), 1_000);
+  t.after(() => clearInterval(timer));
+  await sleep(20_000);
+  assert.deepEqual([await beat(), await healthyPorts(node, "a")], [503, [1]]);
+});
+
 test("a directory that is restored step by step with new ids ends no token", async (t) => {
   const lost = await startDirectory(t);
   const node = await startNode(t, lost.properties);

@@ -47,9 +47,10 @@ pub(crate) async fn check_password(
         Ok(Err(error)) => Some(error),
         Err(_) => None,
     };
-    // Heartbeats may come faster than refusals, and one of them would then always be pending.
+    // Heartbeats may come faster than refusals, and one of them would then always be pending. But a refusal may
+    // have been the first sign of an outage, so it doesn't count during one.
     let was_refused = shared(app).memory.lock().was_refused(&guess_of(app, &attempt), app.clock.now_ms());
-    let pause = if was_refused { None } else { pause(Claim::Name(&attempt.user)) };
+    let pause = if was_refused && outage(app).is_none() { None } else { pause(Claim::Name(&attempt.user)) };
     match (early, pause) {
         (Some(error), pause) => {
             pause.into_iter().for_each(Pause::keep);
