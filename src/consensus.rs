@@ -173,6 +173,8 @@ struct Inner {
     dissent: Mutex<Option<dissent::Dissent>>,
     /// Whether this node is about to stop, see [`Consensus::step_aside`].
     is_leaving: AtomicBool,
+    /// Whether the latest plan has found the group [shrinking](plan::Plan::is_shrinking).
+    is_shrinking: AtomicBool,
     stopped: AtomicBool,
     /// Wakes the task that maintains the Raft group. Otherwise this task only runs at fixed intervals.
     wake: Notify,
@@ -273,6 +275,7 @@ impl Consensus {
             progress: Progress::Waiting.into(),
             dissent: Mutex::default(),
             is_leaving: AtomicBool::new(false),
+            is_shrinking: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             wake: Notify::new(),
         };

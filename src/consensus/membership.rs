@@ -26,7 +26,7 @@ pub(super) const TARGET: &str = module_path!();
 /// Time limit for one attempt to apply everything that the leader has committed.
 const CATCH_UP: Duration = Duration::from_secs(2);
 /// A voter has to be outvoted for this long, because lists are short while a script writes them.
-const REMOVAL_WAIT: Duration = Duration::from_secs(10);
+pub(super) const REMOVAL_WAIT: Duration = Duration::from_secs(10);
 
 /// What the task remembers from one look to the next.
 struct Upkeep {
@@ -113,6 +113,7 @@ impl Upkeep {
         }
         self.outvoted_since.retain(|id, _| leads && plan.outvoted.contains(id));
         self.named.clone_from(&plan.named);
+        inner.is_shrinking.store(plan.is_shrinking, Ordering::Release);
         if leads {
             for id in &plan.outvoted {
                 self.outvoted_since.entry(*id).or_insert_with(Instant::now);

@@ -3,7 +3,8 @@
 //! The voters' lists decide together, so one wrong list changes nothing:
 //!
 //! - A voter is *outvoted* if more than half of all voters answer with a list that lacks it. It is removed when that has
-//!   lasted a while, or at once if it is stopping or its port refuses.
+//!   lasted a while, or at once if it is stopping or its port refuses. A silent one goes at once if another voter is
+//!   stopping, because the rest may have no majority afterwards.
 //! - Another node is wanted if at least half of the answering lists name it, unless the same lists would remove it again.
 //! - An empty list counts for nothing.
 //!
@@ -44,6 +45,8 @@ pub(super) struct Plan {
     pub(super) named: BTreeSet<String>,
     /// The addresses of the members that the cluster will have in the end.
     pub(super) agreed: BTreeSet<String>,
+    /// Whether those members are voters already, but too few for a majority until the others are removed.
+    pub(super) is_shrinking: bool,
 }
 
 pub(super) fn plan(found: &Findings<'_>) -> Plan {
@@ -59,7 +62,10 @@ pub(super) fn plan(found: &Findings<'_>) -> Plan {
     // For now, it also keeps the outvoted voters whose removal still has to wait.
     let mut asked = agreed.clone();
     asked.extend(outvoted.iter().filter(|id| !found.may_go(**id)).filter_map(|id| found.address(*id)).cloned());
-    Plan { voters: found.wanted_voters(&voters, asked), guests: found.guests(&agreed), outvoted, named, agreed }
+    let staying = voters.len() - outvoted.len();
+    let is_shrinking = staying > 0 && staying == agreed.len() && staying <= outvoted.len();
+    let guests = found.guests(&agreed);
+    Plan { voters: found.wanted_voters(&voters, asked), guests, outvoted, named, agreed, is_shrinking }
 }
 
 impl Findings<'_> {
@@ -124,9 +130,9 @@ impl Findings<'_> {
 
     /// Whether the removal of an outvoted voter has waited long enough, or takes nothing from its clients.
     fn may_go(&self, id: Id) -> bool {
-        let refuses =
-            self.status(id).is_none() && self.address(id).is_some_and(|one| self.round.refusing.contains(one));
-        self.overdue.contains(&id) || self.is_leaving(id) || refuses
+        let refuses = self.address(id).is_some_and(|one| self.round.refusing.contains(one));
+        let is_urgent = self.group.voter_ids().any(|voter| self.is_leaving(voter));
+        self.overdue.contains(&id) || self.is_leaving(id) || (self.status(id).is_none() && (refuses || is_urgent))
     }
 
     /// Returns the voters that come closest to the `asked` addresses without leaving the data behind.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use openraft::{BasicNode, ChangeMembers};
 use tokio::time::Instant;
 
-use super::membership::TARGET;
+use super::membership::{REMOVAL_WAIT, TARGET};
 use super::message::GroupStatus;
 use super::plan::{Findings, Plan};
 use super::types::{Id, Metrics};
@@ -25,6 +25,8 @@ impl Consensus {
     ///
     /// The stopping node gives up its vote if the others could not do without it otherwise. That is so in a Raft group of
     /// two, where it gets the vote back after its next start. It is also so if the node is no longer listed.
+    ///
+    /// A listed node first waits for the removal of the unlisted ones, if its next start would have no majority without them.
     pub async fn step_aside(&self) {
         let inner = &self.inner;
         let is_listed = inner.members.lists_itself() || inner.members.is_alone();
@@ -34,12 +36,21 @@ impl Consensus {
                 voters.iter().any(|voter| **voter == *inner.base.network.own) && inner.dismissed_by.lock().is_none();
             votes && (voters.len() == 2 || (voters.len() > 2 && !is_listed))
         };
+        let is_shrinking = || inner.is_shrinking.load(Ordering::Acquire);
+        if is_listed && is_shrinking() {
+            tracing::info!(target: TARGET, "this node stops when the unlisted members have been removed");
+            wait_while(is_shrinking, REMOVAL_WAIT + STEP_ASIDE_LIMIT * 2).await;
+        }
         inner.is_leaving.store(true, Ordering::Release);
         inner.wake.notify_one();
-        let until = Instant::now() + STEP_ASIDE_LIMIT * if is_listed { 1 } else { 2 };
-        while is_needed() && Instant::now() < until {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        wait_while(is_needed, STEP_ASIDE_LIMIT * if is_listed { 1 } else { 2 }).await;
+    }
+}
+
+async fn wait_while(holds: impl Fn() -> bool, limit: Duration) {
+    let until = Instant::now() + limit;
+    while holds() && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 

@@ -74,6 +74,9 @@ fn the_lists_decide_together_and_the_data_stay() {
         ("it is stopping", "123", "1:12 2:12 3:12s", "", ["12", "12", "12"]),
         ("its port refuses", "123", "1:12 2:12", "3", ["12", "12", "12"]),
         ("it is silent", "123", "1:12 2:12", "", ["123", "12", "12"]),
+        ("it is silent while another one stops", "123", "1:1 2:1s", "", ["1", "1", "1"]),
+        ("a running one still waits then", "123", "1:1 2:1s 3:1", "", ["13", "1", "1"]),
+        ("and so does a silent one that is listed", "1234", "1:134 2:134s 3:134", "", ["134", "134", "134"]),
         ("half of the voters are not enough", "1234", "1:12 2:12 3:1234", "4", ["1234", "1234", "1234"]),
         ("the leader goes too", "123", "1:2 2:2 3:2", "", ["123", "2", "2"]),
         ("the rest has no majority", "123", "1:12 3:12", "", ["123", "123", "12"]),
@@ -92,6 +95,21 @@ fn the_lists_decide_together_and_the_data_stay() {
         let at_once = plan_of(voters, answers, Some(1), "", refusing);
         let later = plan_of(voters, answers, Some(1), &digits(&at_once.outvoted), refusing);
         assert_eq!([digits(at_once.voters), digits(later.voters), digits(later.guests.unwrap())], expected, "{story}");
+    }
+}
+
+#[test]
+fn a_group_is_only_shrinking_if_the_rest_is_complete_and_no_majority() {
+    for (voters, answers, expected) in [
+        ("123", "1:1 2:1 3:1", true),
+        ("1234", "1:12 2:12 3:12 4:12", true),
+        ("123", "1:12 2:12 3:12", false),
+        ("123", "1:1 2:123 3:123", false),
+        ("123", "1:145 2:145 3:145", false),
+        ("123", "1:1 2:2 3:3", false),
+        ("123", "1:1", false),
+    ] {
+        assert_eq!(plan_of(voters, answers, Some(2), "", "").is_shrinking, expected, "{answers}");
     }
 }
 

@@ -68,6 +68,60 @@ async fn a_node_that_ends_is_removed_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_last_member_goes_on_if_one_removed_node_is_silent_and_the_other_stops() {
+    for shift in 0..3 {
+        let mut world = World::with_real_limits();
+        let leader = world.start_group(&ALL).await;
+        let [stays, stops, silent] = [0, 1, 2].map(|place| (leader + shift + place) % 3 + 1);
+        world.cut(&[silent]);
+        world.led(&[stays, stops], &ALL).await;
+        world.list(&[stays]);
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        world.stop(stops).await;
+        world.led(&[stays], &[stays]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_members_that_stay_can_start_alone_after_a_stop_during_the_wait() {
+    let cases = [(&ALL[..], &[1][..]), (&[1, 2, 3, 4], &[1, 2])];
+    for ((all, rest), is_at_once) in cases.into_iter().flat_map(|case| [(case, false), (case, true)]) {
+        for seconds in [3, 8] {
+            let mut world = World::with_real_limits();
+            world.start_group(all).await;
+            world.list(rest);
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            if is_at_once {
+                let groups: Vec<_> = all.iter().map(|node| world.group(*node)).collect();
+                futures_util::future::join_all(groups.iter().map(Consensus::step_aside)).await;
+                world.kill_all();
+            } else {
+                for node in all {
+                    world.stop(*node).await;
+                }
+            }
+            world.start_all(rest, rest, 1).await;
+            world.led(rest, rest).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_while_all_lists_are_short_removes_nobody() {
+    let mut world = World::with_real_limits().with_group().await;
+    world.list(&[1]);
+    stays(&world, &ALL, 2).await;
+    let group = world.group(1);
+    let complete = async {
+        stays(&world, &ALL, 3).await;
+        world.list(&ALL);
+    };
+    tokio::join!(group.step_aside(), complete);
+    world.kill(1);
+    world.led(&[2, 3], &ALL).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_removed_node_stays_out_although_half_of_the_rest_list_it() {
     for stale in [1, 2] {
         let world = World::with_real_limits().with_group().await;
