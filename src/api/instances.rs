@@ -166,7 +166,8 @@ impl Request {
 pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
     api::checks::kit(app)?;
     let is_of_connection = request.dialect == Dialect::Connection;
-    let quorum = if request.is_of_library { Quorum::Half } else { Quorum::Most };
+    let is_of_library = request.is_of_library;
+    let quorum = if is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;
     if is_of_connection && let Command::Register(_, instance) = &mut command {
         if app.members.require_level(format::LAYERS).is_ok() {
@@ -178,10 +179,14 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     }
     let registered = if let Command::Register(key, _) = &command { Some(key.clone()) } else { None };
     // Some clients send no heartbeats, and register again and again.
-    if let Some(slot) = registered.as_ref().and_then(|key| app.registry.find(key)) {
-        beats::note_origin(&app.registry, &slot, admitted);
+    let listed = registered.as_ref().and_then(|key| app.registry.find(key));
+    if let Some(slot) = &listed {
+        beats::note_origin(&app.registry, slot, admitted);
     }
     api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await?;
+    if let Some(slot) = listed.filter(|slot| is_of_library && slot.is_ephemeral()) {
+        beats::note_registration(&slot);
+    }
     if let Some(key) = registered {
         recovery::note_registration(app, key);
     }

@@ -36,7 +36,7 @@ pub struct Slot {
     /// and has passed no health check.
     usable_s: AtomicU32,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`] and [`SPARED`].
+    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`], [`SPARED`] and [`UNCONFIRMED`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -68,8 +68,10 @@ const BY_SILENCE: u64 = 1 << 59;
 const REMOTE: u64 = 1 << 58;
 /// Bit in `last_beat`, see [`Slot::is_spared`].
 const SPARED: u64 = 1 << 57;
+/// Bit in `last_beat`, see [`Slot::is_unconfirmed`]. The next heartbeat clears it.
+const UNCONFIRMED: u64 = 1 << 56;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = SPARED - 1;
+const TIME: u64 = UNCONFIRMED - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -334,6 +336,16 @@ impl Slot {
     #[inline]
     pub(crate) fn set_spared(&self, is_spared: bool) {
         self.set_flag(SPARED, is_spared);
+    }
+
+    /// Whether a library has registered values since the last heartbeat that may be its client's own, or a deploy tool's.
+    #[inline]
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.has(UNCONFIRMED)
+    }
+
+    pub(crate) fn set_unconfirmed(&self) {
+        self.set_flag(UNCONFIRMED, true);
     }
 
     fn has(&self, flag: u64) -> bool {

@@ -251,3 +251,33 @@ fn a_restart_undoes_nothing_that_a_tool_has_registered_through_a_library() {
         assert_eq!(values(&server), expected);
     }
 }
+
+#[test]
+fn a_client_with_light_heartbeats_is_asked_whose_values_a_library_has_registered() {
+    let mut server = Server::start(&[]);
+    // This is what Java 1.4 does after its first heartbeat. Returns whether the node has asked for the values.
+    let beat_twice = |port: u16, weight: u8| {
+        let light = format!("/v1/ns/instance/beat?serviceName=s&ip={IP}&port={port}");
+        let is_asked = || server.change("PUT", &light).json()["lightBeatEnabled"] == false;
+        let was_asked = is_asked();
+        if was_asked {
+            describe(&server, port, weight, "1");
+        }
+        assert!(!is_asked(), "one heartbeat with values is enough");
+        was_asked
+    };
+    for port in 1..=3 {
+        register_by_library(&server, port, 2, "1");
+        register_by_library(&server, port, 2, "1");
+        assert!(!beat_twice(port, 2), "nothing has changed");
+        register_by_library(&server, port, 9, "1");
+    }
+    // The new weight is a tool's at the first two ports, and the application's at the third. One tool takes it back.
+    assert!(beat_twice(1, 2) && beat_twice(2, 2) && beat_twice(3, 9));
+    register_by_library(&server, 2, 2, "1");
+    assert!(beat_twice(2, 2));
+    assert!(server.term().success());
+    server.restart();
+    (1..=3).for_each(|port| describe(&server, port, 5, "2"));
+    assert_eq!(values(&server), ["1 9.0 1", "2 5.0 2", "3 5.0 2"]);
+}

@@ -7,7 +7,8 @@
 //! of the old process. So a restored instance takes the weight and the metadata of its first heartbeat. That must not undo
 //! an operator's change, so the old values have to be the client's own: the latest heartbeat that had any was equal to
 //! them, or a library has created the instance with them and no such heartbeat has come yet. A library's registration
-//! that changes an existing instance is not enough, because it may come from a deploy tool.
+//! that changes an existing instance is not enough, because it may come from a deploy tool. Java clients only put values
+//! into their first heartbeat, so the answer to the next one asks for them again.
 
 use std::sync::Arc;
 
@@ -26,6 +27,8 @@ use crate::registry::{Arrival, Registry, Service, Slot, digest};
 pub(crate) struct Heard {
     /// The time between two heartbeats, if the metadata of the instance set one.
     pub(crate) interval_ms: Option<u64>,
+    /// Whether the client should describe its instance in its next heartbeat.
+    pub(crate) wants_values: bool,
     /// What has to be [done](finish) before the client gets its answer. This is usually nothing.
     pub(crate) commands: Vec<Command>,
 }
@@ -89,6 +92,13 @@ pub(super) fn note_origin(registry: &Registry, slot: &Slot, admitted: &Admitted)
     registry.note_origin(slot, admitted.is_remote() && slot.is_ephemeral());
 }
 
+/// Notes that a library has registered an instance.
+pub(super) fn note_registration(slot: &Slot) {
+    if slot.with(|known| known.lifetime == Lifetime::Beats && !known.version.is_of_client()) {
+        slot.set_unconfirmed();
+    }
+}
+
 /// Finds the instance of a heartbeat. Outside of the named cluster, persistent instances and those of gRPC clients don't
 /// count, because they send no heartbeats. If several clusters have the address, the instance counts as unknown, so that
 /// its client registers again.
@@ -113,13 +123,14 @@ pub(crate) fn beat(
     let service = app.registry.service(namespace, name)?;
     let slot = target(&app.registry, &service, place, search)?;
     let to_store = values.and_then(|values| values.of(&app.registry, &service, &slot));
+    let wants_values = values.is_none() && slot.is_unconfirmed();
     let heals = record_beat(&slot, app.clock.now_ms())?;
     note_origin(&app.registry, &slot, admitted);
     if let Some(cluster) = app.cluster.as_ref().filter(|_| slot.is_ephemeral()) {
         cluster.note_beat(name, || slot.key(service.key()));
     }
     recovery::note_instance(app, || slot.key(service.key()));
-    let mut heard = Heard { interval_ms: slot.with(Instance::beat_interval_ms), commands: Vec::new() };
+    let mut heard = Heard { interval_ms: slot.with(Instance::beat_interval_ms), wants_values, commands: Vec::new() };
     if let Some(instance) = to_store {
         let is_change = slot.with(|known| *known != instance);
         heard.interval_ms = instance.beat_interval_ms();

@@ -211,7 +211,7 @@ pub fn beat_of<'c>(
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Result<Step> {
     let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service)?;
-    let answer = |interval_ms| Reply::json(answer_beat(call, interval_ms));
+    let answer = |heard: &Heard| Reply::json(answer_beat(call, heard.interval_ms, heard.wants_values));
     let values = full.as_ref().and_then(values_of);
     match (beat_known(call, &named, (&cluster, &ip, port), values, answer)?, &full) {
         (Some(step), _) => Ok(step),
@@ -225,18 +225,19 @@ pub fn beat_of<'c>(
 }
 
 /// Records a heartbeat of the instance with this cluster, IP address and port. `answer` builds the answer to the
-/// client from the instance's own interval. Returns `None` if the instance is unknown.
+/// client. Returns `None` if the instance is unknown.
 pub(in crate::http) fn beat_known(
     call: &Call<'_>,
     named: &RequestedService<'_>,
     place: (&str, &str, i32),
     values: Option<Values<'_>>,
-    answer: impl FnOnce(Option<u64>) -> Reply,
+    answer: impl FnOnce(&Heard) -> Reply,
 ) -> Result<Option<Step>> {
     let service = (named.namespace, &*named.name);
     let heard = instances::beats::beat(call.app, &*call.admitted()?, service, place, call.search(), values);
-    let Some(Heard { interval_ms, commands }) = heard else { return Ok(None) };
-    let answer = Step::Answer(answer(interval_ms));
+    let Some(heard) = heard else { return Ok(None) };
+    let answer = Step::Answer(answer(&heard));
+    let commands = heard.commands;
     if commands.is_empty() {
         return Ok(Some(answer));
     }
@@ -320,15 +321,15 @@ fn usual_interval_ms(call: &Call<'_>) -> u64 {
 
 /// Builds the answer to a heartbeat. It tells the client how often to send heartbeats, and whether they may leave out
 /// the description of the instance.
-fn answer_beat(call: &Call<'_>, own_interval_ms: Option<u64>) -> Bytes {
+fn answer_beat(call: &Call<'_>, own_interval_ms: Option<u64>, wants_values: bool) -> Bytes {
     let interval_ms = own_interval_ms.unwrap_or_else(|| usual_interval_ms(call));
-    beats::beat_answer(interval_ms, call.switches.light_beat_enabled)
+    beats::beat_answer(interval_ms, call.switches.light_beat_enabled && !wants_values)
 }
 
 /// Registers an unknown instance. Its client has sent the heartbeat `beat`, which contains all data of the instance.
 fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str, beat: &Beat<'_>) -> Result<Step> {
     let described = Instance { metadata: beat.metadata.clone(), ..Instance::default() };
-    let answer = answer_beat(call, described.beat_interval_ms());
+    let answer = answer_beat(call, described.beat_interval_ms(), false);
     let fields =
         Patch { weight: Some(bounded_weight(beat.weight)), metadata: Some(described.metadata), ..Patch::default() };
     let key = InstanceKey {
