@@ -41,6 +41,7 @@ mod loader;
 mod machines;
 mod names;
 mod namespace;
+mod newcomers;
 mod numbers;
 mod protection;
 pub(crate) mod rejections;

@@ -478,7 +478,9 @@ fn no_file_contains_an_absolute_path_of_a_machine() {
     let path = Regex::new(r"(?:^|[^\w.}/-])/(?:root|work|home|Users)/[\w.]").expect("a valid expression");
     let mut faults = Vec::new();
     let loose = ["README.md", "Cargo.toml", "clippy.toml", "rustfmt.toml", ".gitignore"].map(str::to_owned);
-    for file in ["src", "tests", "benches", "conf", ".ci", ".github"].iter().flat_map(|folder| files(folder)).chain(loose) {
+    for file in
+        ["src", "tests", "benches", "conf", ".ci", ".github"].iter().flat_map(|folder| files(folder)).chain(loose)
+    {
         let Some(text) = text(&file) else { continue };
         // This is the home folder in the container image of Nacos, on every machine.
         let text = text.replace("/home/nacos", "");

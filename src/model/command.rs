@@ -152,8 +152,8 @@ pub enum Command {
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presumption {
-    /// It is restored and unheard after a long downtime or a takeover. Its port may belong to another process by now, so
-    /// only its client ends this.
+    /// It is restored and unheard after a long downtime, or another service has taken its port over. That port may belong
+    /// to another process by now, so only its client ends this.
     Restored,
     /// Its connection and its port have fallen silent. An open port ends this too.
     Silence,

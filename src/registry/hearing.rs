@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use parking_lot::RwLock;
 
 use super::isolation::Isolation;
+use super::newcomers::Newcomers;
 use super::rejections::Rejections;
 use super::unchecked::Unchecked;
 
@@ -47,6 +48,8 @@ pub(crate) struct Hearing {
     pub(crate) unchecked: Unchecked,
     /// These excuse nothing.
     pub(crate) rejections: Rejections,
+    /// These may have taken the ports of silent clients.
+    pub(crate) newcomers: Newcomers,
 }
 
 impl Hearing {

@@ -8,6 +8,7 @@
 //! - `origin` says where the client of a connection is, and which ports the node may try for it.
 //! - `standing` puts back what is missing, and finds out whether the ports of new instances accept connections.
 //! - `silence` takes instances from callers while their connections are silent.
+//! - `vacancy` keeps them from callers if another application gets their ports meanwhile.
 //! - `orphans` watches the instances that no connection holds, until their clients return or are gone for good.
 //!
 //! The keeper does no I/O and reads no clock, so that the simulation runs the same code. It returns [`Task`]s, and the
@@ -18,6 +19,7 @@ mod origin;
 mod orphans;
 mod silence;
 mod standing;
+mod vacancy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -40,6 +42,7 @@ pub use orphans::search;
 use orphans::{Admission, Orphan};
 use silence::Silences;
 use standing::Recheck;
+use vacancy::Vacancy;
 
 /// How often held instances get a heartbeat and are compared with their registrations, in ms.
 const ROUND_MS: u64 = 5_000;
@@ -189,6 +192,7 @@ pub struct Keeper {
     orphans: HashMap<InstanceKey, Orphan>,
     admission: Admission,
     pub(super) silences: Silences,
+    vacancies: BTreeMap<InstanceKey, Vacancy>,
     contacts: Contacts,
     /// When a member was last out of reach, in ms.
     apart_ms: u64,
@@ -214,6 +218,7 @@ impl Keeper {
             orphans,
             admission: Admission::new(now_ms),
             silences: Silences::default(),
+            vacancies: BTreeMap::new(),
             contacts,
             apart_ms,
             round_ms,
@@ -377,6 +382,7 @@ impl Keeper {
         self.resolve_rechecks(now_ms, heard_ms);
         self.probe_unopened(now_ms);
         self.watch_silences(now_ms, heard_ms);
+        self.watch_vacancies(now_ms);
         self.watch_orphans(now_ms);
         std::mem::take(&mut self.tasks)
     }

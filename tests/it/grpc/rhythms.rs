@@ -83,9 +83,18 @@ async fn stand_still(cluster: &Cluster, language: &str) {
     tokio::join!(watch(0), watch(1), watch(2), end);
 }
 
+/// What ends a silence.
+#[derive(PartialEq)]
+enum Return {
+    Client,
+    Port,
+    /// The port opens, and another service registers it through another member.
+    Tenant,
+}
+
 /// Lets a client fall silent whose port has been open. All members must follow it, and no threshold may offer it. Either
-/// its next message or its port brings it back.
-async fn lose_the_port(cluster: &Cluster, name: &str, does_port_return: bool) {
+/// its next message or its port brings it back, unless that port has a new tenant.
+async fn lose_the_port(cluster: &Cluster, name: &str, returning: Return) {
     let address = ("127.0.0.1", crate::server::free_port());
     let port = TcpListener::bind(address).unwrap();
     let mut client = Client::connect_as(cluster.port(0), "Nacos-Python-Client:v3.2.0").await;
@@ -105,8 +114,13 @@ async fn lose_the_port(cluster: &Cluster, name: &str, does_port_return: bool) {
     wait_for(1).await;
     wait_for(0).await;
     assert!(began.elapsed() > Duration::from_millis(14_900), "it was lost after {:?}", began.elapsed());
-    let _port = does_port_return.then(|| TcpListener::bind(address).unwrap());
-    if !does_port_return {
+    let _port = (returning != Return::Client).then(|| TcpListener::bind(address).unwrap());
+    if returning == Return::Tenant {
+        wait_for(1).await;
+        cluster.trio.servers[1].register("tenant", address.0, address.1, "");
+        wait_for(0).await;
+    }
+    if returning != Return::Port {
         client.succeed("HealthCheckRequest", json!({})).await;
     }
     wait_for(1).await;
@@ -120,8 +134,9 @@ async fn a_slow_client_is_not_asked_early_and_keeps_its_instances() {
         outlast_a_second_client(&cluster, 0, "same-member"),
         outlast_a_second_client(&cluster, 1, "other-member"),
         fall_silent(&cluster),
-        lose_the_port(&cluster, "answers-again", false),
-        lose_the_port(&cluster, "opens-again", true),
+        lose_the_port(&cluster, "answers-again", Return::Client),
+        lose_the_port(&cluster, "opens-again", Return::Port),
+        lose_the_port(&cluster, "taken-over", Return::Tenant),
         stand_still(&cluster, "Python"),
         stand_still(&cluster, "Java"),
     );

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::standing::{is_reachable, node_of};
+use super::vacancy::Vacancy;
 use super::{Keeper, Port, Probe, Task, address};
 use crate::model::InstanceKey;
 use crate::model::command::{Command, Presumption};
@@ -21,7 +22,7 @@ use crate::registry::life::{Case, Life, heals};
 use crate::registry::{Arrival, Lookup, Service, Slot};
 
 /// A port is probed again, and a lost command is repeated, after this many ms.
-const AGAIN_MS: u64 = 2_000;
+pub(super) const AGAIN_MS: u64 = 2_000;
 
 #[derive(Default)]
 pub(in crate::api::instances) struct Silences {
@@ -57,6 +58,10 @@ struct Trial {
 }
 
 impl Silences {
+    pub(super) fn has(&self, key: &InstanceKey) -> bool {
+        self.instances.contains_key(key)
+    }
+
     pub(super) fn probed(&mut self, address: SocketAddr, port: Port) {
         if let Some(trial) = self.ports.get_mut(&address).filter(|trial| trial.is_running) {
             *trial = Trial { is_running: false, port, ..*trial };
@@ -153,6 +158,7 @@ impl Keeper {
         let signs = self.registry.signs(service, slot, now_ms);
         if self.registry.verdict(&signs, silence.case(self.silences.reading_since_ms), now_ms) == Life::Silent {
             silence.presumed_ms = Some(now_ms);
+            self.vacancies.entry(key.clone()).or_insert_with(|| Vacancy::of(slot));
             let presume = Command::Presume { key: key.clone(), last_beat_ms, cause: Presumption::Silence };
             self.tasks.push(Task::Run(presume.into()));
         }

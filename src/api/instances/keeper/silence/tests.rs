@@ -132,6 +132,48 @@ fn an_open_port_ends_the_presumption_for_one_more_timeout() {
 }
 
 #[test]
+fn a_new_tenant_of_the_port_brings_no_dead_instance_back() {
+    // The port opens in second 18 or 30, and the tenant registers before the next probe or after it.
+    for (second, lag) in [(18, 0), (18, 30), (30, 0), (30, 30)] {
+        let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+        assert_eq!(provider.lost_within(20), Some(15));
+        while provider.now_ms < HEARD_MS + second * 1_000 {
+            provider.tick();
+        }
+        provider.port = Port::Open;
+        assert_eq!((0..lag).filter(|_| provider.tick()).count() > 0, lag > 0);
+        provider.keeper.registry.hearing().newcomers.note([key("g@@tenant", "10.0.0.1")].into_iter());
+        assert!((0..30).all(|_| !provider.tick()), "{second}, {lag}");
+        assert!(provider.keeper.vacancies.is_empty());
+        // The service may also have been a further one of the same process, whose next message heals the others.
+        provider.heard_ms = provider.now_ms;
+        assert_eq!(provider.tick(), provider.keeper.connections.contains_key(&1), "{second}, {lag}");
+    }
+}
+
+#[test]
+fn a_newcomer_only_counts_at_the_port_of_a_client_that_is_still_silent() {
+    let tenant = key("g@@tenant", "10.0.0.1");
+    let cases = [
+        ("another address", key("g@@tenant", "10.0.0.9"), false),
+        ("another port", InstanceKey { port: 81, ..tenant.clone() }, false),
+        ("an operator's instance", InstanceKey { ephemeral: false, ..tenant.clone() }, false),
+        ("the client is back", tenant, true),
+    ];
+    for (name, newcomer, is_back) in cases {
+        let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
+        assert_eq!(provider.lost_within(20), Some(15));
+        provider.port = Port::Open;
+        assert!((0..25).any(|_| provider.tick()), "{name}");
+        if is_back {
+            provider.heard_ms = provider.now_ms;
+        }
+        provider.keeper.registry.hearing().newcomers.note([newcomer].into_iter());
+        assert_eq!(provider.lost_within(5), None, "{name}");
+    }
+}
+
+#[test]
 fn an_open_port_says_nothing_about_a_restored_instance() {
     let mut provider = Provider::new(Rhythm::Quick, Some(Port::Open));
     provider.keeper.close(1, HEARD_MS);
