@@ -17,7 +17,7 @@ impl Newcomers {
         }
     }
 
-    /// Returns the keys since the last call, provided that this call has asked for more.
+    /// Returns the keys that have been noted. Further ones are only noted if the reader `wants_more`.
     pub(crate) fn take(&self, wants_more: bool) -> Vec<InstanceKey> {
         std::mem::replace(&mut *self.0.lock(), wants_more.then(Vec::new)).unwrap_or_default()
     }

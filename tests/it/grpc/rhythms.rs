@@ -118,9 +118,9 @@ async fn lose_the_port(cluster: &Cluster, name: &str, returning: Return) {
     if returning == Return::Tenant {
         wait_for(1).await;
         cluster.trio.servers[1].register("tenant", address.0, address.1, "");
-        wait_for(0).await;
+        return wait_for(0).await;
     }
-    if returning != Return::Port {
+    if returning == Return::Client {
         client.succeed("HealthCheckRequest", json!({})).await;
     }
     wait_for(1).await;

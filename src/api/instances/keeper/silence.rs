@@ -168,7 +168,8 @@ impl Keeper {
     /// Notes that the port of an instance has accepted a probe.
     fn note_open_port(&mut self, key: &InstanceKey, service: &Service, slot: &Slot, now_ms: u64) {
         slot.set_spared(false);
-        if !heals(slot) {
+        // The presumption that a new tenant has caused may still be in the queue.
+        if !heals(slot) || self.vacancies.get(key).is_some_and(Vacancy::is_taken) {
             return;
         }
         // A restored instance stays unheard, so that a takeover of its port is noticed. Peers need the sign of life.

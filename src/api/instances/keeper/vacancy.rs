@@ -28,6 +28,10 @@ impl Vacancy {
     pub(super) fn of(slot: &Slot) -> Self {
         Self { node: slot.with(node_of), due_ms: None }
     }
+
+    pub(super) fn is_taken(&self) -> bool {
+        self.due_ms.is_some()
+    }
 }
 
 impl Keeper {

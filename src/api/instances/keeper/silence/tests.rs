@@ -51,7 +51,10 @@ impl Provider {
         if silent_ms == MAX_SILENCE_MS {
             self.keeper.close(1, self.now_ms);
         }
-        for task in self.keeper.tick(self.now_ms, &Contacts::default(), &|_| self.heard_ms) {
+        let mut tasks = self.keeper.tick(self.now_ms, &Contacts::default(), &|_| self.heard_ms);
+        // A probe is often faster than the committer.
+        tasks.sort_by_key(|task| !matches!(task, Task::Probe(_)));
+        for task in tasks {
             match task {
                 Task::Run(command) => {
                     drop(direct::carry_out(&self.keeper.registry, *command, Stamp::default(), self.now_ms))
@@ -133,21 +136,22 @@ fn an_open_port_ends_the_presumption_for_one_more_timeout() {
 
 #[test]
 fn a_new_tenant_of_the_port_brings_no_dead_instance_back() {
-    // The port opens in second 18 or 30, and the tenant registers before the next probe or after it.
-    for (second, lag) in [(18, 0), (18, 30), (30, 0), (30, 30)] {
+    // The port opens before or after the end of the connection, and the tenant registers before the next probe or after it.
+    let times = (18_000..20_000).chain(30_000..31_000).step_by(100);
+    for (open_ms, lag) in times.flat_map(|open_ms| [(open_ms, 0), (open_ms, 30)]) {
         let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
         assert_eq!(provider.lost_within(20), Some(15));
-        while provider.now_ms < HEARD_MS + second * 1_000 {
+        while provider.now_ms < HEARD_MS + open_ms {
             provider.tick();
         }
         provider.port = Port::Open;
         assert_eq!((0..lag).filter(|_| provider.tick()).count() > 0, lag > 0);
         provider.keeper.registry.hearing().newcomers.note([key("g@@tenant", "10.0.0.1")].into_iter());
-        assert!((0..30).all(|_| !provider.tick()), "{second}, {lag}");
+        assert!((0..30).all(|_| !provider.tick()), "{open_ms}, {lag}");
         assert!(provider.keeper.vacancies.is_empty());
         // The service may also have been a further one of the same process, whose next message heals the others.
         provider.heard_ms = provider.now_ms;
-        assert_eq!(provider.tick(), provider.keeper.connections.contains_key(&1), "{second}, {lag}");
+        assert_eq!(provider.tick(), provider.keeper.connections.contains_key(&1), "{open_ms}, {lag}");
     }
 }
 
