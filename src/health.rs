@@ -340,7 +340,7 @@ impl HealthLoop {
         self.reload_switches();
         let enabled = self.switches.health_check_enabled;
         if enabled {
-            self.registry.hearing().newcomers.note(added.iter().map(|(service, slot)| slot.key(service.key())));
+            added.iter().for_each(|(service, slot)| self.registry.hearing().newcomers.note(service, slot));
             added.into_iter().for_each(|added| self.takeovers.note(added, now_ms));
         }
         self.takeovers.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());

@@ -30,7 +30,7 @@
 //! | the port | so |
 //! |---|---|
 //! | accepts a connection, and the instance is presumed dead because of a silence | that is a sign of life ([`heals`]) |
-//! | has been registered by another service since that presumption | it proves nothing, so the instance is presumed dead until its client is back |
+//! | has been registered by another application since that presumption | it proves nothing, so the instance is presumed dead until its client is back |
 //! | refuses one, and no connection holds the instance | its process has ended ([`Refusal`]) |
 //! | refuses one in the node's first 10 s, without a second signal | nothing follows |
 

@@ -1,8 +1,9 @@
-//! Passes the keys of newly added ephemeral instances to the one reader that asks for them, whichever transport or peer
-//! they have come by. Usually nobody asks, and nothing is kept.
+//! Passes the keys of the instances that applications have added to the one reader that asks for them, whichever transport
+//! or peer they have come by. Usually nobody asks, and nothing is kept.
 
 use parking_lot::Mutex;
 
+use super::{Service, Slot};
 use crate::model::InstanceKey;
 
 /// `None` while the reader wants no keys.
@@ -10,10 +11,13 @@ use crate::model::InstanceKey;
 pub(crate) struct Newcomers(Mutex<Option<Vec<InstanceKey>>>);
 
 impl Newcomers {
-    /// Only reads `added` if the keys are wanted.
-    pub(crate) fn note(&self, added: impl Iterator<Item = InstanceKey>) {
-        if let Some(keys) = &mut *self.0.lock() {
-            keys.extend(added.filter(|key| key.ephemeral));
+    /// Notes an instance that has been added, unless no client library has registered it. An operator's registration
+    /// doesn't show that a process runs at that address.
+    pub(crate) fn note(&self, service: &Service, slot: &Slot) {
+        if let Some(keys) = &mut *self.0.lock()
+            && slot.with(|added| added.connected_client().is_some() || added.version.is_of_client())
+        {
+            keys.push(slot.key(service.key()));
         }
     }
 

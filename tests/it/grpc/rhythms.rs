@@ -8,7 +8,7 @@ use serde_json::json;
 use super::client::Client;
 use super::cluster::Cluster;
 use super::query;
-use crate::requests::Requests;
+use crate::requests::{Requests, instance_target};
 
 const HYPERF: &str = "Nacos-Hyperf-Client:v3.1";
 
@@ -117,7 +117,9 @@ async fn lose_the_port(cluster: &Cluster, name: &str, returning: Return) {
     let _port = (returning != Return::Client).then(|| TcpListener::bind(address).unwrap());
     if returning == Return::Tenant {
         wait_for(1).await;
-        cluster.trio.servers[1].register("tenant", address.0, address.1, "");
+        let target = instance_target("tenant", address.0, address.1, "");
+        let library = [("User-Agent", "Nacos-Java-Client:v1.4.8")];
+        cluster.trio.servers[1].ask_with("POST", &target, &library).expect_ok("a registration");
         return wait_for(0).await;
     }
     if returning == Return::Client {

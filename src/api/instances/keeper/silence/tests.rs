@@ -4,7 +4,7 @@ use super::super::{Contacts, by_address};
 use super::*;
 use crate::commit::direct;
 use crate::model::Instance;
-use crate::model::fact::Stamp;
+use crate::model::fact::{Stamp, Version};
 use crate::model::fixtures::{instance_row, key};
 use crate::model::lifetime::{ConnectedClient, Lifetime};
 use crate::model::parts::Parts;
@@ -71,6 +71,15 @@ impl Provider {
         let offered = slots.iter().filter_map(|slot| slot.for_clients()).count();
         assert!(offered % SERVICES.len() == 0, "{offered} are offered after {silent_ms} ms");
         offered > 0
+    }
+
+    /// Adds an instance that sends heartbeats, and tells the keeper as the module `health` does.
+    fn add(&self, key: InstanceKey, is_of_library: bool) {
+        let version = if is_of_library { Version::of_client(Stamp::default()) } else { Version::default() };
+        let registry = &self.keeper.registry;
+        registry.apply(instance_row(key.clone(), Instance { version, ..Instance::default() }), self.now_ms, true);
+        let Lookup { service, slot } = registry.look_up(&key);
+        registry.hearing().newcomers.note(&service.unwrap(), &slot.unwrap());
     }
 
     /// Returns the second of the silence in which clients lose the instances, if that is within `seconds` from now.
@@ -146,7 +155,7 @@ fn a_new_tenant_of_the_port_brings_no_dead_instance_back() {
         }
         provider.port = Port::Open;
         assert_eq!((0..lag).filter(|_| provider.tick()).count() > 0, lag > 0);
-        provider.keeper.registry.hearing().newcomers.note([key("g@@tenant", "10.0.0.1")].into_iter());
+        provider.add(key("g@@tenant", "10.0.0.1"), true);
         assert!((0..30).all(|_| !provider.tick()), "{open_ms}, {lag}");
         assert!(provider.keeper.vacancies.is_empty());
         // The service may also have been a further one of the same process, whose next message heals the others.
@@ -159,12 +168,12 @@ fn a_new_tenant_of_the_port_brings_no_dead_instance_back() {
 fn a_newcomer_only_counts_at_the_port_of_a_client_that_is_still_silent() {
     let tenant = key("g@@tenant", "10.0.0.1");
     let cases = [
-        ("another address", key("g@@tenant", "10.0.0.9"), false),
-        ("another port", InstanceKey { port: 81, ..tenant.clone() }, false),
-        ("an operator's instance", InstanceKey { ephemeral: false, ..tenant.clone() }, false),
-        ("the client is back", tenant, true),
+        ("another address", key("g@@tenant", "10.0.0.9"), true, false),
+        ("another port", InstanceKey { port: 81, ..tenant.clone() }, true, false),
+        ("an operator's registration", tenant.clone(), false, false),
+        ("the client is back", tenant, true, true),
     ];
-    for (name, newcomer, is_back) in cases {
+    for (name, newcomer, is_of_library, is_back) in cases {
         let mut provider = Provider::new(Rhythm::Quick, Some(Port::Silent));
         assert_eq!(provider.lost_within(20), Some(15));
         provider.port = Port::Open;
@@ -172,7 +181,7 @@ fn a_newcomer_only_counts_at_the_port_of_a_client_that_is_still_silent() {
         if is_back {
             provider.heard_ms = provider.now_ms;
         }
-        provider.keeper.registry.hearing().newcomers.note([newcomer].into_iter());
+        provider.add(newcomer, is_of_library);
         assert_eq!(provider.lost_within(5), None, "{name}");
     }
 }
