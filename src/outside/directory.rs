@@ -40,7 +40,7 @@ pub(crate) struct Directory {
     tls: Arc<ClientConfig>,
     /// The index of the server that has answered last. It is asked first.
     preferred: AtomicUsize,
-    /// Whether the latest question has met an outage of all servers.
+    /// Whether a question has met an outage of all servers, and no later one has been answered.
     is_down: AtomicBool,
 }
 
@@ -80,6 +80,8 @@ impl Directory {
         let name = self.spelled(name);
         let urls = &self.settings.urls;
         let first = self.preferred.load(Ordering::Relaxed);
+        // Only a question that begins during an outage can end it. The answer to an earlier one is no news.
+        let was_down = self.is_down();
         let mut outage: Option<Failure> = None;
         for (index, url) in urls.iter().enumerate().cycle().skip(first).take(urls.len()) {
             trail.extend(outage.take().map(|failure| ("next server", format!("after this failure at {failure}"))));
@@ -89,13 +91,17 @@ impl Directory {
                 Err(failure) if failure.cause == Cause::Outage => outage = Some(failure),
                 answer => {
                     self.preferred.store(index, Ordering::Relaxed);
-                    self.is_down.store(false, Ordering::Relaxed);
+                    self.is_down.fetch_and(!was_down, Ordering::Relaxed);
                     return answer;
                 }
             }
         }
         self.is_down.store(true, Ordering::Relaxed);
         Err(outage.unwrap_or_else(|| no_ldap("the directory")))
+    }
+
+    pub(crate) fn is_down(&self) -> bool {
+        self.is_down.load(Ordering::Relaxed)
     }
 
     async fn ask_server(

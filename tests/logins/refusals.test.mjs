@@ -55,7 +55,9 @@ for (const code of [13, 52]) {
   test(`a directory that answers everything with code ${code} is down without a break, and then comes back`, async (t) => {
     const directory = await startDirectory(t);
     let isDown = false;
-    const url = await startRelay(t, directory, (piece) => (isDown ? withCode(withCode(piece, BIND, code), SEARCH, code) : piece));
+    // Binds are slow, so that one is on its way when the probe finds the outage.
+    const failed = (piece) => sleep(codeAt(piece, BIND) < 0 ? 0 : 300, withCode(withCode(piece, BIND, code), SEARCH, code));
+    const url = await startRelay(t, directory, (piece) => (isDown ? failed(piece) : piece));
     const node = await startNode(t, { ...directory.properties, ...PATTERN, ...HASTE, [URL_KEY]: url });
     await permit(node, "shop");
     assert.equal(await looksUp(node), 200);

@@ -236,6 +236,7 @@ async fn ask(app: &App, directory: &Directory, name: &str, password: Option<&str
     let failure = answer.as_ref().err().filter(|failure| failure.cause == Cause::Outage);
     let mut outage = shared(app).outage.lock();
     match (&*outage, failure) {
+        (_, None) if directory.is_down() => return answer,
         (Some((_, before)), Some(failure)) if before.step == failure.step => {}
         (_, Some(failure)) => tracing::warn!("the directory can't be asked: {failure}"),
         (Some(_), None) => tracing::info!("the directory answers again"),

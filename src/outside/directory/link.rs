@@ -1,6 +1,5 @@
 //! Binds and searches on one connection to an LDAP server, and explains its failures.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -55,7 +54,7 @@ impl<'a> Link<'a> {
         driver.spawn(erased(connection.drive().map(drop)));
         let has_tls = settings.starts_tls || url.starts_with("ldaps:");
         trail.push(("connect", format!("{url}, {}", if has_tls { "with a valid certificate" } else { "without TLS" })));
-        Ok(Self { settings, url, ldap, was_down: directory.is_down.load(Ordering::Relaxed), _driver: driver })
+        Ok(Self { settings, url, ldap, was_down: directory.is_down(), _driver: driver })
     }
 
     async fn bind(&self, step: &'static str, dn: &str, password: &str) -> Result<LdapResult, Failure> {
