@@ -141,6 +141,13 @@ impl Request<'_> {
         sender.marks.filter(|_| sender.address.is_some_and(|address| app.members.is_nacre(address)))
     }
 
+    /// Whether the sender says that it is a nacre node, but has not reported itself since this node's start. Its marks don't
+    /// count yet, so it would get no receipt, and its client would miss its own change there.
+    fn has_unreported_sender(&self, app: &App) -> bool {
+        let has_reported = |address| app.members.is_nacre(address) || app.members.is_nacos(address);
+        self.sender.as_ref().is_some_and(|sender| sender.is_nacre && !sender.address.is_some_and(has_reported))
+    }
+
     /// Returns the Raft group, if both nodes must have applied the same entries of its log for this request.
     fn shared_log<'a>(&self, app: &'a App) -> Option<&'a Consensus> {
         app.consensus.as_ref().filter(|_| match self.purpose {
@@ -190,6 +197,9 @@ pub(crate) async fn destination(
     if cluster.obstacle().is_some() && request.sender.as_ref().is_some_and(|sender| sender.is_nacre) {
         // This node has not loaded its data yet. If it handled a heartbeat now, it would register the instance again
         // and lose the changes that an operator has made to it.
+        return Destination::Sender;
+    }
+    if request.has_unreported_sender(app) {
         return Destination::Sender;
     }
     // Any member can send a change to the Raft log. And the owner may not know the instance of a connected client yet,

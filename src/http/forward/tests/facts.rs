@@ -93,6 +93,29 @@ async fn an_owner_that_can_not_store_anything_leaves_the_request_to_the_other_no
     assert_eq!(own.status, 503, "a client hears why: {}", own.text());
 }
 
+#[tokio::test]
+async fn an_owner_leaves_the_request_to_a_nacre_node_that_has_not_reported_itself() {
+    let world = World::start(&[SENDER]).await;
+    let owner = Owner { service: world.service(OWN), world };
+    owner.forwarded("POST", "", "50.7").await.assert_has(400, "receive invalid redirect request from peer");
+    assert_eq!(owner.weight(), None);
+    owner.world.meet_nacre(SENDER);
+    let (answer, facts) = parted(&owner.forwarded("POST", "", "50.7").await);
+    assert_eq!((&*answer, facts.instances.len(), owner.weight()), ("ok", 1, Some(1.0)));
+}
+
+#[tokio::test]
+async fn an_owner_ignores_a_stamp_that_a_nacos_node_has_copied_from_its_client() {
+    let world = World::start(&[SENDER]).await;
+    let extend = crate::model::member::Extend { version: Some("1.4.8".into()), ..Default::default() };
+    world.members().note_report(SENDER, extend, 1);
+    let owner = Owner { service: world.service(OWN), world };
+    let heard = owner.forwarded("POST", "", "50.7").await;
+    assert_eq!((heard.status, &*heard.text(), heard.header("Nacre-Facts")), (200, "ok", None));
+    let stored = owner.world.node.app.registry.find(&key(&owner.service)).unwrap().instance();
+    assert_ne!(stored.version.stamp, Stamp { time_us: 50, node: 7 });
+}
+
 /// Returns the response of an owner: the answer `ok` for the client, followed by these facts (the changed instances).
 fn answer_with(facts: &Facts) -> Vec<u8> {
     let letter = encoding::encode(&ClusterTime::new(7, 0, 0), facts).unwrap();
