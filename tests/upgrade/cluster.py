@@ -1,9 +1,11 @@
 """Replaces the three members of a cluster while real clients and a writer of persistent data use it.
 
+The members of the last release are replaced one by one. Those of an earlier release can't be in one cluster with the
+current program, so they are all killed first.
+
 A member may refuse requests while it is replaced. But every list that a member serves or pushes must contain all
 instances of the clients as healthy, and after each step every member must have exactly the acknowledged writes. What an
-operator has changed before the upgrade must show in every list, too. A configuration can only be published when no
-member is left that doesn't know configurations.
+operator has changed before the upgrade must show in every list, too.
 """
 
 import contextlib
@@ -15,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 import java
 import overrides
 from nodes import Failure, eventually, free_ports, start, temporary_nodes, that, wait_up
+from programs import releases
 
 # Each instance has a client of its own, which picks its member at random.
 CLIENT_PORTS = frozenset(range(1, 7))
@@ -159,46 +162,27 @@ class Operator:
 
 
 class Publisher:
-    """The publisher tries to publish a new configuration through each member that has the current program."""
+    """The publisher publishes a new configuration through each member."""
 
-    def __init__(self, release, nodes, program):
-        self.release = release
+    def __init__(self, nodes):
         self.nodes = nodes
-        self.program = program
         self.names = (f"text-{number}" for number in itertools.count())
         self.published = set()
 
     def check(self):
-        upgraded = [node for node in self.nodes if node.program == self.program]
-        behind = [node for node in self.nodes if node not in upgraded and not self.release.has_configurations()]
-        for node in upgraded:
-            name = next(self.names)
+        for node in self.nodes:
             # A member needs a moment to learn the level of a peer that has just been replaced.
-            if behind:
-                eventually(self.check_refusal, node, name, behind)
-            else:
-                eventually(self.publish, node, name)
-        if not behind:
-            for node in self.nodes:
-                eventually(self.check_texts, node)
+            eventually(self.publish, node, next(self.names))
+        for node in self.nodes:
+            eventually(self.check_texts, node)
 
     def publish(self, node, name):
         answer = node.call("POST", "cs/configs", dataId=name, group=WRITTEN, content=f"This is {name}.")
         that(answer == "true", f"{node.home.name} answers {answer} to a publication")
         self.published.add(name)
 
-    def check_refusal(self, node, name, behind):
-        try:
-            self.publish(node, name)
-        except Failure as refusal:
-            named = [member for member in self.nodes if f"127.0.0.1:{member.port}" in str(refusal)]
-            that("format level" in str(refusal) and named == behind, f"this names the wrong members: {refusal}")
-        else:
-            # This is no `Failure`, so that it isn't tried again.
-            raise AssertionError(f"{node.home.name} has accepted a configuration that other members can't read")
-
     def check_texts(self, node):
-        """Checks that a member has every published text, and none that was refused."""
+        """Checks that a member has exactly the published texts."""
         page = node.get("cs/configs", search="accurate", dataId="", group=WRITTEN, pageNo=1, pageSize=100)
         texts = {item["dataId"]: item["content"] for item in page["pageItems"]}
         that(texts == {name: f"This is {name}." for name in self.published}, f"{node.home.name} has {texts}")
@@ -232,7 +216,7 @@ def upgrade(release, program):
     versions = {"http": java.HTTP_VERSION}
     if release.has_grpc():
         versions["grpc"] = java.GRPC_VERSION
-    replace = replace_one_by_one if release.works_beside_later_releases() else replace_together
+    replace = replace_one_by_one if release == releases()[-1] else replace_together
     old_program = release.program()
     with temporary_nodes(free_ports(3), "") as nodes, contextlib.ExitStack() as stack:
         start(nodes, old_program)
@@ -254,7 +238,7 @@ def upgrade(release, program):
             for step in (writer.write, *(watcher.look for watcher in watchers + operators)):
                 load.enter_context(repeating(step))
             time.sleep(MIXED_S)
-            writers = [writer, *operators, Publisher(release, nodes, program)]
+            writers = [writer, *operators, Publisher(nodes)]
             replace(nodes, program, writers)
             time.sleep(AFTERWARDS_S)
             # Another restart shows that the new programs can read what they have stored since the upgrade.

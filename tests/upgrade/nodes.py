@@ -70,14 +70,12 @@ class Node:
         self.log = home / "output.txt"
         self.address = address
         self.port = port
-        self.program = None
         self.process = None
         self.token = None
         (home / "conf").mkdir(parents=True)
         (home / "conf/application.properties").write_text(properties)
 
     def spawn(self, program):
-        self.program = program
         variables = {name: value for name, value in os.environ.items() if not name.startswith(("NACRE_", "NACOS_"))}
         place = ["--port", str(self.port), "--bind", self.address, "--ip", self.address]
         self.run([program, "--home", ".", *place], variables)

@@ -3,8 +3,8 @@
 The releases are the oldest, the latest, and the last one with a lower format level than the latest.
 
     single    A node is killed under a Java client 1.4.8, and the current program is started in its place.
-    cluster   Three members are replaced under Java clients and a writer of persistent data. They are replaced
-              one by one, except those of format level 1, which are replaced together.
+    cluster   Three members are replaced under Java clients and a writer of persistent data. Those of the latest
+              release are replaced one by one. Those of an earlier release are all killed, and then replaced.
     scripts   The scripts of users run with each release that has their commands, and with the current program.
               Their results and exit codes must be the same. This needs no Java.
     large     A folder with many instances is opened, and time and memory are printed. It only runs if it is named.
