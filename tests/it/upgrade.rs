@@ -4,6 +4,7 @@
 //! program gave before it ended, and the current program must give the same ones.
 
 mod side_files;
+mod troubles;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -54,6 +55,8 @@ struct Expected {
     /// The tokens of outside users, by their names in the directory. They are recorded from 0.5.0 on.
     #[serde(default)]
     outsiders: BTreeMap<String, String>,
+    /// The Unix time at which the node has ended. Only the archives of [`troubles`] have it.
+    ended_s: Option<i64>,
 }
 
 /// One step of the story in `tests/upgrade/overrides.py`.

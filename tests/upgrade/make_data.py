@@ -20,6 +20,9 @@ Each archive contains these files:
 From 0.6.0 on, a fourth archive, dismissed.tar.gz, has only the folder `data` of a member that was removed from its
 cluster and then killed. tests/it/cluster/raft/lost.rs opens it.
 
+From 0.7.0 on, troubles-stopped.tar.gz and troubles-killed.tar.gz have a single node after the story of troubles.py.
+They contain no backups and no answers.
+
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
@@ -40,6 +43,7 @@ import java
 import outsiders
 import overrides
 import side_files
+import troubles
 from content import EARLY, EPHEMERAL, LATE, NAMESPACES
 from nodes import Failure, eventually, start, temporary_nodes, that, wait_up
 from programs import HERE, Release, releases
@@ -213,6 +217,33 @@ def check_dismissed(node):
     that("has gone on without this node" in answer, answer)
 
 
+def make_troubles(release, program, end):
+    properties = PROPERTIES + troubles.PROPERTIES
+    with temporary_nodes(PORTS[:1], f"{properties}nacre.auth.admin.password={content.ADMIN_PASSWORD}") as nodes:
+        [node] = nodes
+        start(nodes, program)
+        eventually(log_in, nodes)
+        troubles.cause_an_outage(node)
+        with contextlib.ExitStack() as stack:
+            clients = java.Clients(java.GRPC_VERSION, nodes, content.CONNECTED, content.ADMIN_PASSWORD)
+            troubles.fall_silent(node, stack.enter_context(clients), stack)
+            troubles.register_from_another_machine(node)
+            time.sleep(SETTLE_S)
+            if end == "stopped":
+                node.stop()
+            else:
+                node.kill()
+        expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "ended_s": int(time.time())}
+        expected.update(answers={}, subscribers={})
+        troubles.set_the_same_password(node, program)
+        troubles.check_files(node, end == "stopped")
+        folder = node.home / "archive"
+        shutil.copytree(node.data, folder / node.home.name)
+        (folder / "application.properties").write_text(properties)
+        (folder / "expected.json").write_text(json.dumps(expected, indent=1))
+        pack(release, f"troubles-{end}", folder, ".")
+
+
 def unreleased(program):
     """Describes a program that is no release. It is named after its format level."""
     version = subprocess.check_output([program, "--version"], text=True)
@@ -234,6 +265,9 @@ def main():
             make(release, program, name, properties)
     if release.has_dismissals():
         make_dismissed(release, program)
+    if release.has_troubles():
+        for end in ("stopped", "killed"):
+            make_troubles(release, program, end)
 
 
 if __name__ == "__main__":

@@ -51,8 +51,9 @@ class Release(NamedTuple):
         """Whether it is 0.6.0 or later, whose member stores that its cluster has removed it."""
         return self.has_outsiders() and self.commit != "b7c709f"
 
-    def works_beside_later_releases(self):
-        return self.level >= 2
+    def has_troubles(self):
+        """Whether it is 0.7.0 or later, which stores what troubles.py describes."""
+        return self.has_dismissals() and self.commit != "474a746"
 
     def program(self):
         """Returns the path of the program, and builds it if necessary."""

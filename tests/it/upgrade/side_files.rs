@@ -121,14 +121,14 @@ fn an_instance_that_was_presumed_dead_is_not_offered_until_it_beats() {
 /// The service that is below its minimum, and the address of its only instance.
 const SCARCE: &str = "namespaceId=scarce&serviceName=orders&clusterName=c-1&ip=127.0.0.1";
 
-/// Unpacks the single nodes of the first release that stores its incidents, and whose values an instance has.
-fn of_release_0_6() -> impl Iterator<Item = Archive> {
-    SINGLE_NODES.into_iter().flat_map(|name| archives_of(["474a746 5"].into_iter(), name))
+/// Unpacks the single nodes of the releases that store their incidents, and whose values an instance has.
+fn since_release_0_6() -> impl Iterator<Item = Archive> {
+    SINGLE_NODES.into_iter().flat_map(|name| archives_of(["474a746 5", "59e1c34 5"].into_iter(), name))
 }
 
 #[test]
 fn an_open_incident_goes_on_and_ends() {
-    for archive in of_release_0_6() {
+    for archive in since_release_0_6() {
         let Expected { token, journal, .. } = &archive.expected;
         let began =
             journal.iter().find(|entry| entry["kind"] == "incident" && entry["namespaceId"] == "scarce").unwrap();
@@ -153,7 +153,7 @@ fn an_open_incident_goes_on_and_ends() {
 
 #[test]
 fn the_values_of_a_client_give_way_to_those_of_its_next_process() {
-    for archive in of_release_0_6() {
+    for archive in since_release_0_6() {
         let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
         let token = &archive.expected.token;
         let beat = json!({"cluster": "c-1", "ip": "127.0.0.1", "port": 1, "weight": 5, "metadata": {"version": "2"}});
