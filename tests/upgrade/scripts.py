@@ -19,10 +19,12 @@ import time
 from pathlib import Path
 from urllib.parse import urlencode
 
+from content import LASTING
 from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
 
 OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6 = "136ca71", "506a8ca", "70c3d18", "b7c709f", "474a746"
+OF_0_7 = "59e1c34"
 # A node has written a miss after this time.
 MISS_S = 5
 SCRIPTS = []
@@ -527,6 +529,71 @@ def wait_for_listeners_and_deliveries(desk):
     seen = [ask(f'listeners {{"dataId":"a","count":{count}}}')["ok"] for count in (0, 1)]
     answers = [ask(f"delivered {what}") for what in ('{"service":"orders","count":1}', '{"dataId":"a"}', "{}")]
     return seen + [(answer["ok"], answer["delivered"], answer["limitMs"]) for answer in answers]
+
+
+def ask_as_json(desk, node, line):
+    """Returns the exit code of a command about a running node, and its result if it has printed one."""
+    done = desk.run(*line.split(), "--server", f"127.0.0.1:{node.port}", "--json")
+    return done.returncode, json.loads(done.stdout or "null")
+
+
+def node_with_a_shop(desk):
+    node = desk.node()
+    create_namespace(node, "dev", "7f")
+    lasting = {"ip": "127.0.0.1", "metadata": LASTING}
+    node.call("POST", "ns/instance", serviceName="orders", port=1, **lasting)
+    node.call("POST", "ns/instance", serviceName="orders", port=2, **lasting)
+    node.call("POST", "ns/instance", serviceName="SHOP@@stock", port=1, **lasting)
+    node.call("POST", "ns/instance", serviceName="orders", namespaceId="7f", port=1, **lasting)
+    publish(node, "a.yaml", type="yaml")
+    return node
+
+
+@script(since=OF_0_7)
+def wait_for_the_status_of_a_node(desk):
+    node = node_with_a_shop(desk)
+    seen = []
+    for line in ["status", "status -n dev"]:
+        code, status = ask_as_json(desk, node, line)
+        seen += [code, [status[name] for name in ("ready", "serverStatus", "counts", "members", "incidents")]]
+        seen.append(status["lastStart"]["newStore"])
+    node.stop()
+    return [*seen, ask_as_json(desk, node, "status")]
+
+
+@script(since=OF_0_7)
+def list_services_and_their_instances(desk):
+    node = node_with_a_shop(desk)
+    lines = ["", "--group SHOP", "--namespace dev", "orders", "stock --group SHOP", "stock", "SHOP@@stock --group G"]
+    return [ask_as_json(desk, node, f"services {line}") for line in lines]
+
+
+@script(since=OF_0_7)
+def take_instances_offline_for_a_deploy(desk):
+    node = node_with_a_shop(desk)
+    lines = ["offline 127.0.0.1:1 --group SHOP", "offline 127.0.0.1:1", "offline 127.0.0.1 -n dev", "online 127.0.0.1"]
+    seen = []
+    for line in [*lines, "offline 127.0.0.1:3", "online 127.0.0.*"]:
+        seen += [line, ask_as_json(desk, node, line), sorted(host["port"] for host in node.hosts("orders"))]
+    return seen
+
+
+@script(since=OF_0_7)
+def print_a_configuration(desk):
+    node = node_with_a_shop(desk)
+    get = "configs get a.yaml --group G"
+    plain = desk.run(*get.split(), variables={"NACRE_SERVER": f"127.0.0.1:{node.port}"})
+    lines = [get, f"{get} -n dev", f"{get} --no-texts", "configs get a.yaml"]
+    return [plain.returncode, plain.stdout, *(ask_as_json(desk, node, line) for line in lines)]
+
+
+@script(since=OF_0_7)
+def the_released_commands_take_an_instance_of_the_node_offline(desk):
+    node = node_with_a_shop(desk)
+    lines = ["status", "services", "services orders", "configs get a.yaml --group G", "offline 127.0.0.1:1"]
+    server = ["--server", f"127.0.0.1:{node.port}"]
+    codes = [desk.run(*line.split(), *server, program=desk.released_program).returncode for line in lines]
+    return [codes, [host["port"] for host in node.hosts("orders")]]
 
 
 def scripts_of(release):
