@@ -31,7 +31,7 @@ mod long_run;
 mod population;
 
 use harness::{client, loads, server, servers, wait};
-use nacre::store::COMPACT_MIN_BYTES;
+use nacre::internals::store::COMPACT_MIN_BYTES;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

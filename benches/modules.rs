@@ -3,9 +3,9 @@
 //! | group | what it measures |
 //! |---|---|
 //! | `codec` | encoding and decoding of rows |
-//! | `append` | [`nacre::store::Store::append`] of batches, in each durability mode |
-//! | `recover` | [`nacre::store::Store::open`] with 10,000 and 100,000 rows |
-//! | `apply` | [`nacre::registry::Registry::apply`] in services of different sizes |
+//! | `append` | `Store::append` of batches, in each durability mode |
+//! | `recover` | `Store::open` with 10,000 and 100,000 rows |
+//! | `apply` | `Registry::apply` in services of different sizes |
 //! | `list` | serialized instance lists of services with 10 and 10,000 instances |
 //! | `ids` | registering 1,000 and 10,000 instances in one service, with `simple` and with `snowflake` ids |
 //! | `wheel` | heartbeats and expiry of a million instances, in simulated time |

@@ -33,7 +33,6 @@ pub(crate) mod current;
 pub(crate) mod fitness;
 pub(crate) mod forwarding;
 pub(crate) mod incidents;
-#[doc(hidden)]
 pub mod instances;
 pub(crate) mod inventory;
 pub(crate) mod journal;

@@ -208,7 +208,7 @@ impl Auth {
     /// Creates the part of this node that checks logins and rights. Fails if the name of the server identity is no
     /// valid header name, or if the system can't provide random numbers. `areas` need logins even if the options switch
     /// them off.
-    pub(crate) fn with_areas(options: Options, areas: &[Area]) -> Result<Self> {
+    pub(crate) fn new(options: Options, areas: &[Area]) -> Result<Self> {
         let queue = || WorkQueue::new(1, MAX_WAITING_LOGINS, "too many logins at once, try again later");
         Ok(Self {
             guarded: AtomicU8::new(guarded(&options, areas)),
@@ -225,7 +225,7 @@ impl Auth {
     /// Replaces the options for all requests that arrive from now on. Tokens that were already issued stay valid if the
     /// secret key stays the same. If this function fails, the old options stay in force. `areas` need logins even if
     /// the options switch them off.
-    pub(crate) fn replace_with_areas(&self, options: Options, areas: &[Area]) -> Result<()> {
+    pub(crate) fn replace(&self, options: Options, areas: &[Area]) -> Result<()> {
         let guarded = guarded(&options, areas);
         let policy = Policy::new(options, Some(self.policy().keyring.clone()))?;
         *self.policy.write() = Arc::new(policy);
@@ -294,8 +294,8 @@ impl Auth {
         at_s: u64,
     ) -> Result<(Claims, Login), TokenError> {
         let policy = self.policy();
-        let (claims, password) = match policy.tokens.read_bound(token, at_s) {
-            Err(TokenError::Invalid) => policy.keyring.read_bound(token, at_s)?,
+        let (claims, password) = match policy.tokens.read(token, at_s) {
+            Err(TokenError::Invalid) => policy.keyring.read(token, at_s)?,
             read => read?,
         };
         let is_outside_session = claims.password.is_some() && settings.outsider(&claims.user).is_some();

@@ -278,7 +278,7 @@ impl Cluster {
 
     /// Adds the data that the owner of a service, at the address `from`, has returned with its answer to a forwarded
     /// request. The client can then read its own change from this node as soon as it has the answer.
-    pub(crate) async fn merge_from(&self, from: &str, mut facts: Facts) -> Result<()> {
+    pub(crate) async fn merge(&self, from: &str, mut facts: Facts) -> Result<()> {
         let questions = self.registry.screen(ownership::hash(from), &mut facts);
         questions.into_iter().for_each(|(_, key)| self.changes.add(key));
         // The answer always contains the service, even if this node already knows it. Remove a known service from

@@ -76,12 +76,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crate::error::{Error, Result};
-use crate::model::Row;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
-#[doc(hidden)]
-pub use crate::os::clock::wall_now_ms;
+use crate::model::{OnFailure, Row};
 use crate::registry::{Change, Registry, RowCursor};
 pub use crate::store::StoreStats;
 use crate::store::budget::DiskBudget;
@@ -131,21 +129,11 @@ impl Options {
             store,
             queue_len: 10_000,
             batch_rows: 4_096,
-            on_failure: OnFailure::default(),
+            on_failure: OnFailure::Refuse,
             max_downtime_ms: u64::MAX,
             node: 0,
         }
     }
-}
-
-/// What a client gets if it wants to change something while the store on disk is broken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum OnFailure {
-    /// The client gets an error. So a success always means that the change has been stored.
-    #[default]
-    Refuse,
-    /// The change takes effect in memory. It is lost if the node stops before the store works again.
-    Memory,
 }
 
 /// Is called with all changes in order, after they have taken effect and before they are acknowledged. It runs on the

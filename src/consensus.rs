@@ -207,14 +207,14 @@ struct Running {
 
 impl Consensus {
     /// Starts this node's part in the Raft group. Call this before the node accepts requests. From then on, messages of
-    /// other members must be passed to [`handle_aging`](Self::handle_aging). The log and the snapshots share the
+    /// other members must be passed to [`handle_message`](Self::handle_message). The log and the snapshots share the
     /// `budget` on the disk with the store.
     ///
     /// Returns `None` if the node runs alone and has never been in a group. It then needs no Raft.
     ///
     /// # Errors
     /// [`Error::Setup`] if the folder can't be used or was written by a newer version.
-    pub(crate) async fn start_in(
+    pub(crate) async fn start(
         budget: Arc<DiskBudget>,
         options: Options,
         apply: Arc<dyn Apply>,
@@ -367,7 +367,7 @@ impl Consensus {
     ///
     /// # Errors
     /// [`Error::Input`] if the body is not a valid message.
-    pub(crate) async fn handle_aging(&self, body: &[u8], is_old: impl Fn() -> bool) -> Result<Bytes> {
+    pub(crate) async fn handle_message(&self, body: &[u8], is_old: impl Fn() -> bool) -> Result<Bytes> {
         let envelope = Envelope::decode(body)?;
         let is_command = matches!(envelope.request, Request::Propose(_));
         let answer = if is_command && is_old() { None } else { Some(self.answer(envelope).await) };

@@ -48,8 +48,6 @@ use std::collections::HashSet;
 use maud::{DOCTYPE, Markup, html};
 
 use crate::api;
-#[doc(hidden)]
-pub use crate::api::records::{Console, events};
 use crate::api::survey::{self, Question, Replies};
 use crate::auth::access::{READ_ACCOUNTS, READ_NAMESPACE};
 use crate::error::{Error, Result};

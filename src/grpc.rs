@@ -23,7 +23,7 @@ mod answered;
 mod calls;
 pub mod client;
 mod configuration;
-mod decode;
+pub(crate) mod decode;
 mod describe;
 mod frames;
 mod liveness;
@@ -47,12 +47,8 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 
-#[doc(hidden)]
-pub use self::decode::names_a_service;
 use crate::api::App;
 use crate::api::instances::connected::{Connected, Waits};
-#[doc(hidden)]
-pub use crate::api::instances::{holders, keeper};
 use crate::net::conn::Conn;
 use crate::net::faulty::Faulty;
 use crate::net::tls::Stream;

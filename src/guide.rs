@@ -8,10 +8,6 @@
 //! to lead to modules instead. These targets are in `links.md`. They come first, and in Markdown the first target of a
 //! name counts.
 
-// These two pages were released under their own paths, and are now part of other pages.
-#[doc(hidden)]
-pub use {configurations as variants, installing as systems};
-
 /// The terms that the manual uses.
 ///
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/concepts.md"))]

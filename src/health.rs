@@ -176,7 +176,7 @@ impl Health {
     ///
     /// # Errors
     /// [`Error::Setup`] if a thread can't be started.
-    pub(crate) fn start_within(
+    pub(crate) fn start(
         (reach, in_flight): (Reach, usize),
         Patience { away_ms, isolation }: Patience,
         registry: Arc<Registry>,
@@ -191,7 +191,7 @@ impl Health {
         let shared = registry.clone();
         let is_cut_off =
             move |now_ms| shared.hearing().cut_since_ms(now_ms).is_some_and(|since_ms| now_ms <= since_ms + away_ms);
-        let checks = Checks::start_within(
+        let checks = Checks::start(
             (reach, in_flight),
             commit.clone(),
             clock.clone(),

@@ -51,12 +51,5 @@ mod spelling;
 pub mod v2;
 pub mod v3;
 
-#[doc(hidden)]
-pub use crate::{
-    api::{app, live, traffic},
-    console as ui,
-    net::{conn, work_queue},
-};
-
 #[cfg(test)]
 pub(crate) mod world;

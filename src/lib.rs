@@ -24,8 +24,8 @@
 //! # }
 //! ```
 //!
-//! The modules of the server are hidden here. Those of their items that a release has made public keep working.
-//! Contributors get their documentation from `cargo internals`, and begin at the module `map`.
+//! Later releases keep what this documentation shows: these three types and [`Durability`]. Everything else is internal,
+//! and can change in any release. Contributors get its documentation from `cargo internals`, and begin at the module `map`.
 
 /// # The map of the code
 ///
@@ -174,7 +174,7 @@
 /// | [`client`] | how the commands talk to a server: its URL, the login, whole lists |
 /// | [`measure`] | tests and measures nacre or Nacos from outside: `load`, `drill`, `bench`, and their load generator |
 /// | [`cli`] | the program: reads the command line, and has one module for each of the other commands |
-/// | [`compat`] | what only the Rust paths and items of earlier releases need; the program calls none of it |
+/// | [`internals`] | no code, but the items that nacre's own tests, benchmarks and fuzzers import |
 /// | [`guide`] | no code, but guides for people who run nacre |
 /// | `src/kits` | no Rust, but the [kits](guide::kits) for pytest and JUnit, which run the program, and an example |
 ///
@@ -207,63 +207,41 @@
 mod map {}
 
 mod alarms;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod api;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod auth;
+mod api;
+mod auth;
 mod backup;
 mod cli;
 mod client;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod cluster;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod commit;
-mod compat;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod consensus;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod console;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod error;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod grpc;
+mod cluster;
+mod commit;
+mod consensus;
+mod console;
+mod error;
+mod grpc;
 pub mod guide;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod health;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod http;
+mod health;
+mod http;
 mod import;
+#[doc(hidden)]
+pub mod internals;
 mod journal;
 mod measure;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod model;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod net;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod node;
+mod model;
+mod net;
+mod node;
 mod os;
 mod outbound;
 mod outside;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod push;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod registry;
+mod push;
+mod registry;
 mod settings;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod store;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod telemetry;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod webhook;
-#[cfg_attr(not(internals), doc(hidden))]
-pub mod wire;
+mod store;
+mod telemetry;
+mod webhook;
+mod wire;
 
 #[doc(hidden)]
 pub use cli::run as run_cli;
-#[doc(hidden)]
-pub use compat::{config, configs, migrate, recall, tools};
-#[doc(inline)]
 pub use error::Error;
-#[doc(inline)]
+pub use model::Durability;
 pub use node::{Node, Options};
-pub use settings::Durability;

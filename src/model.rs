@@ -10,13 +10,13 @@
 
 pub mod account;
 pub(crate) mod address;
-#[doc(hidden)]
 pub mod age;
 pub(crate) mod check;
 pub(crate) mod client;
 pub mod clock;
 pub mod command;
 pub mod configuration;
+mod durability;
 pub(crate) mod encoding;
 pub mod fact;
 pub(crate) mod fault;
@@ -58,6 +58,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use configuration::{Record, RecordKey};
+pub use durability::{Durability, OnFailure};
 use fact::Version;
 use lifetime::Lifetime;
 pub use metadata::Metadata;

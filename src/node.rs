@@ -56,8 +56,6 @@ pub(crate) use reload::Reloader;
 pub(crate) use serve::{Addresses, Serving};
 use tokio::sync::oneshot;
 
-#[doc(hidden)]
-pub use crate::compat::{commands::set_password, node::*};
 pub use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::settings::Config;

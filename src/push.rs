@@ -6,7 +6,7 @@
 //! time to time. So a lost datagram only means that the client learns of the change a little later.
 //!
 //! ```text
-//! client ── query with a UDP port ──> Push::subscribe_with
+//! client ── query with a UDP port ──> Push::subscribe
 //! commit ── changes ──> Push::note ── wakes ──> Sender ── datagram ──> client
 //!                                               Sender <── acknowledgement ── client
 //! ```
@@ -165,12 +165,7 @@ impl Push {
     ///
     /// Call this method before reading the list for the answer. Then every change is either in that list or sent in a
     /// datagram.
-    pub(crate) fn subscribe_with(
-        &self,
-        service: ServiceKey,
-        request: &SubscribeRequest<'_>,
-        proof: Option<Proof>,
-    ) -> bool {
+    pub(crate) fn subscribe(&self, service: ServiceKey, request: &SubscribeRequest<'_>, proof: Option<Proof>) -> bool {
         let Some(key) = self.subscriber(request) else { return false };
         let (mut state, now_ms) = (self.state(), self.now_ms());
         let is_reached = state.deaf.asked(key.to, now_ms);

@@ -60,7 +60,6 @@ pub(crate) use configurations::{Configurations, Usage};
 pub(crate) use dated::DatedList;
 pub use digest::fingerprint;
 pub(crate) use hearing::Cut;
-#[doc(hidden)]
 pub use leases::PulseResult;
 pub(crate) use listing::{Listed, Listing};
 pub use lists::{ListForm, ListKey, ServiceView};
@@ -206,7 +205,6 @@ impl Registry {
     }
 
     /// Notes whether all members can read rows with [`Layers`](crate::model::parts::Layers).
-    #[doc(hidden)]
     pub fn allow_layers(&self, are_known: bool) {
         self.are_layers_known.store(are_known, Ordering::Relaxed);
     }

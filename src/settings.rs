@@ -58,10 +58,7 @@ pub use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
 pub use diff::{Diff, diff};
 pub use flags::Flags;
 use groups::{ApiSettings, CheckSettings, ServerProperties, WaitSettings};
-pub use groups::{
-    CommitLimits, Durability, GrpcPort, HttpLimits, NamingSettings, OnFailure, RaftSettings, RestoreSettings,
-    StoreSettings,
-};
+pub use groups::{CommitLimits, GrpcPort, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, StoreSettings};
 pub(crate) use groups::{ConfigurationSettings, V1Like};
 use ipnet::IpNet;
 pub(crate) use journal::{JournalSettings, NotifySettings, Receiver};

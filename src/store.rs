@@ -57,15 +57,6 @@ pub mod tools;
 pub(crate) mod upgrade;
 mod wal;
 
-/// The released names of the items of `raft_log`.
-#[doc(hidden)]
-pub mod ledger {
-    #[doc(hidden)]
-    pub use super::raft_log::{
-        Content, RaftLog as Ledger, RaftLogUpdate as LedgerUpdate, Shared, Snapshot, move_aside, name_beside,
-    };
-}
-
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -73,6 +64,7 @@ use std::sync::mpsc::sync_channel;
 use std::time::Instant;
 
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::model::Row;
 use budget::DiskBudget;
 use wal::Wal;
@@ -84,12 +76,10 @@ pub use crate::model::restart::RestoreReport;
 pub(crate) use alive::{Ending, MAX_REST_MS};
 pub use codec::check_size;
 pub(crate) use datadir::lock::is_locked;
-#[doc(hidden)]
-pub use datadir::replace_file;
 pub(crate) use datadir::utc;
 pub(crate) use decoded::Decoded;
 pub(crate) use error::StoreError;
-pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Durability, INTERVAL_MS, Options};
+pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Options};
 pub use report::{Progress, StoreStats};
 pub(crate) use wal::of_later_level;
 pub(crate) use wal::sled::wait_until_closed;
@@ -291,10 +281,7 @@ impl Store {
     ///
     /// # Errors
     /// This fails when the disk still can't be written. Stored and waiting rows are kept for the next attempt.
-    pub(crate) fn try_start_generation(
-        &mut self,
-        rows: &mut dyn Iterator<Item = Row>,
-    ) -> Result<Option<PathBuf>, StoreError> {
+    pub fn start_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>, StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(None) };
         disk.compactor.interrupt();
         let is_recovery = !disk.log.is_writable() && self.stats.failures.load(Relaxed) > 0;
@@ -309,13 +296,13 @@ impl Store {
     }
 
     /// Replaces the whole content of the store by `rows`, and returns when all of them are on disk. Only command-line
-    /// tools such as `nacre store compact` call this. A running node calls [`try_compact`](Self::try_compact), which
+    /// tools such as `nacre store compact` call this. A running node calls [`compact`](Self::compact), which
     /// copies a few rows at a time, so that other writes don't have to wait long.
     fn rewrite(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<()> {
         if let Some(disk) = &mut self.disk {
             disk.log.distrust_older();
         }
-        self.try_start_generation(rows).map(drop).map_err(StoreError::into_error)
+        self.start_generation(rows).map(drop).map_err(StoreError::into_error)
     }
 
     /// Writes `rows` as one batch, so that either all of them are stored or none. The batch also contains the rows that
@@ -324,7 +311,7 @@ impl Store {
     /// # Errors
     /// - [`StoreError::TooLarge`] when a row is too large. Nothing is stored, and the store remains usable.
     /// - Any other error when this write or an earlier one has failed. `rows` are discarded.
-    pub(crate) fn try_append<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<(), StoreError> {
+    pub fn append<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         if !disk.log.is_writable() {
             return Err("an earlier write has failed".into());
@@ -400,7 +387,7 @@ impl Store {
         self.is_complete() && self.sync_due_ms().is_none()
     }
 
-    /// Returns the Unix time in ms at which [`try_tick`](Self::try_tick) has to sync acknowledged rows, if any wait.
+    /// Returns the Unix time in ms at which [`tick`](Self::tick) has to sync acknowledged rows, if any wait.
     pub(crate) fn sync_due_ms(&self) -> Option<u64> {
         let disk = self.disk.as_ref().filter(|disk| disk.log.is_writable() && disk.has_unsynced())?;
         Some(disk.last_sync_ms.saturating_add(self.options.sync_period_ms()?))
@@ -412,7 +399,7 @@ impl Store {
     ///
     /// # Errors
     /// Only a new failure is an error. A store that had already failed returns `Ok`.
-    pub(crate) fn try_tick(&mut self, wall_now_ms: u64, rows: impl Fn() -> u64) -> Result<(), StoreError> {
+    pub fn tick(&mut self, wall_now_ms: u64, rows: impl Fn() -> u64) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         disk.wall_now_ms = wall_now_ms;
         let done = if disk.log.is_writable() { disk.write_due(&self.options, &self.stats) } else { Ok(()) };
@@ -525,7 +512,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Writes what [`Store::try_start_generation`] describes to the generation that has just begun.
+    /// Writes what [`Store::start_generation`] describes to the generation that has just begun.
     fn fill_generation(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<Option<PathBuf>, StoreError> {
         self.log.append(self.pending.batches())?;
         let mut moved_aside = Vec::new();

@@ -58,9 +58,6 @@ use limit::{LimitLayer, Limiter};
 use reports::{Losses, Reports};
 use writer::{FileLines, FileThread};
 
-#[doc(hidden)]
-pub use crate::compat::telemetry::*;
-
 /// The threads that write the log of this process. Call [`stop`](Logging::stop) before the process ends, so that no
 /// line is lost.
 #[must_use]

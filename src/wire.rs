@@ -47,6 +47,3 @@ pub mod targets;
 mod tests;
 pub mod v2;
 pub mod wrapped;
-
-#[doc(hidden)]
-pub use self::dump::dump_has_texts;

@@ -23,11 +23,9 @@ mod system;
 
 use std::collections::BTreeSet;
 
-use nacre::error::Error;
-use nacre::model::command::{Command, Outcome};
-use nacre::model::{Row, ServiceKey, ServiceSettings};
-use nacre::registry::Registry;
-use nacre::store::Durability;
+use nacre::internals::model::{Command, Outcome, Row, ServiceKey, ServiceSettings};
+use nacre::internals::registry::Registry;
+use nacre::{Durability, Error};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 use reference::{Answer, Reference};

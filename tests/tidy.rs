@@ -42,7 +42,7 @@ use source::{Source, files, sources, starts_with, text};
 /// The modules that each module may import. The longest name that fits a file counts. `model`, `error`, `os` and the
 /// file's own top-level module are always allowed.
 /// An entry like `a::b` only allows this part of a module. Test code may also import everything that the
-/// allowed modules may import themselves. A hidden `pub use`, which keeps a released path alive, is no import.
+/// allowed modules may import themselves.
 const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("error", &[]),
@@ -135,16 +135,14 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("cli::offline", &["wire::inventory"]),
     ("cli::journal", &["client", "settings", "journal"]),
     (
-        "compat",
+        "internals",
         &[
-            "cli",
             "measure",
-            "node",
+            "console",
             "http",
             "grpc",
             "api",
             "auth",
-            "net",
             "health",
             "push",
             "cluster",
@@ -169,7 +167,6 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     (
         "hyper",
         &[
-            "compat::http",
             "auth",
             "api::traffic",
             "console",
@@ -199,9 +196,9 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ),
     ("ldap3", &["outside::directory", "settings::outside"]),
     ("proxy_header", &["net::proxy"]),
-    ("tonic", &["grpc", "compat::codec", "measure::loadgen::client"]),
+    ("tonic", &["grpc", "measure::loadgen::client"]),
     ("h2", &["measure::loadgen::client"]),
-    ("prost", &["grpc", "compat::codec"]),
+    ("prost", &["grpc"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal", "settings::outside"]),
     ("similar", &["api::configurations::diff"]),
@@ -229,13 +226,13 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
 
 /// The only modules that choose an HTTP status. The second list has modules that read the statuses of other servers.
 const STATUS_CHOOSERS: &[&str] =
-    &["http::reply", "http::server", "net::tls", "api::traffic", "http::body", "grpc::stream", "compat::http"];
+    &["http::reply", "http::server", "net::tls", "api::traffic", "http::body", "grpc::stream"];
 const STATUS_READERS: &[&str] = &["measure::loadgen", "cluster::peer", "health"];
 
 /// The modules that translate requests. They reach the state of the node only through `api`.
-const TRANSPORTS: &[&str] = &["http", "grpc", "console", "compat::http"];
+const TRANSPORTS: &[&str] = &["http", "grpc", "console"];
 const BEHIND_API: &[&str] = &["registry", "commit", "cluster", "consensus"];
-/// The routes between members, and the wrappers for released functions.
+/// The routes between members.
 const MAY_PASS_API: &[&str] = &[
     "http::auth::peer",
     "http::core::links",
@@ -244,7 +241,6 @@ const MAY_PASS_API: &[&str] = &[
     "http::ns::distro",
     "http::ns::service::status",
     "http::routes::members",
-    "compat::http",
 ];
 
 const FILE_LINES: usize = 600;

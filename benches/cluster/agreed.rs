@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use nacre::tools::stats::median;
+use nacre::internals::measure::median;
 
 use crate::client::Client;
 use crate::servers::{self, Server};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use nacre::tools::bench::server::cpu_us;
+use nacre::internals::measure::cpu_us;
 
 use crate::Result;
 use crate::client::Client;

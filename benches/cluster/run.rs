@@ -5,8 +5,7 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nacre::tools::generator::Until;
-use nacre::tools::stats::{Latencies, LatencySummary};
+use nacre::internals::measure::{Latencies, LatencySummary, Until};
 
 use crate::client::{Client, form};
 use crate::figures::{Sample, ms};

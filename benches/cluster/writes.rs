@@ -3,7 +3,7 @@
 //! A majority of the nodes must agree on every persistent instance. An ephemeral instance only needs the owner of its
 //! service, which is one of the nodes. Connections and services are spread evenly over the nodes.
 
-use nacre::tools::generator::Until;
+use nacre::internals::measure::Until;
 
 use crate::{Options, Result, loads, servers};
 

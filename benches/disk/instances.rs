@@ -6,10 +6,11 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use nacre::model::Row;
-use nacre::registry::{Registry, RowCursor};
-use nacre::store::{Durability, Options, Store};
-use nacre::tools::bench::machine::disk_bytes;
+use nacre::Durability;
+use nacre::internals::measure::disk_bytes;
+use nacre::internals::model::Row;
+use nacre::internals::registry::{Registry, RowCursor};
+use nacre::internals::store::{Options, Store};
 
 use crate::population::{folder, instance, now_ms, open_with, rows};
 

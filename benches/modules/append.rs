@@ -1,8 +1,8 @@
 //! Measures how fast batches of rows are appended to a store. The batches change 100,000 existing instances.
 
 use criterion::{BenchmarkId, Criterion, Throughput};
-use nacre::model::Row;
-use nacre::store::Durability;
+use nacre::Durability;
+use nacre::internals::model::Row;
 
 use crate::population::{folder, now_ms, open, rows};
 use crate::sized;
@@ -40,7 +40,7 @@ pub(crate) fn bench(criterion: &mut Criterion) {
         let mut changes = Changes { versions: [rows(count, 1), first.clone()], next: 0 };
         for size in BATCHES {
             group.throughput(Throughput::Elements(size as u64));
-            group.bench_with_input(BenchmarkId::new(mode.to_string(), size), &size, |bencher, size| {
+            group.bench_with_input(BenchmarkId::new(mode.as_str(), size), &size, |bencher, size| {
                 bencher.iter_batched(
                     || changes.batch(*size),
                     |batch| {
@@ -54,7 +54,7 @@ pub(crate) fn bench(criterion: &mut Criterion) {
         }
         store.close(count as u64, now_ms()).unwrap();
         let found = open(folder.path(), mode).1;
-        assert!(if mode == Durability::Off { found == 0 } else { found >= count }, "{mode}: {found} rows");
+        assert!(if mode == Durability::Off { found == 0 } else { found >= count }, "{mode:?}: {found} rows");
     }
     group.finish();
 }

@@ -2,11 +2,9 @@
 //! work with `simple` ids, which need no look at other instances.
 
 use criterion::{BenchmarkId, Criterion, Throughput};
-use nacre::commit::direct::carry_out;
-use nacre::model::command::Command;
-use nacre::model::fact::Stamp;
-use nacre::model::{ID_GENERATOR_KEY, Instance};
-use nacre::registry::Registry;
+use nacre::internals::commit::direct::carry_out;
+use nacre::internals::model::{Command, ID_GENERATOR_KEY, Instance, Stamp};
+use nacre::internals::registry::Registry;
 
 use crate::population::{key, service};
 use crate::sized;

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use nacre::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
-use nacre::store::{Durability, Options, Store};
+use nacre::Durability;
+use nacre::internals::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
+use nacre::internals::store::{Options, Store};
 use tempfile::TempDir;
 
 /// Number of instances in each service.

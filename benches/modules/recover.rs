@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput};
-use nacre::store::Durability;
+use nacre::Durability;
 
 use crate::population::{folder, now_ms, open, rows};
 use crate::{measuring, sized};

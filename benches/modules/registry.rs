@@ -3,9 +3,9 @@
 use std::hint::black_box;
 
 use criterion::{BenchmarkId, Criterion, Throughput};
-use nacre::model::Row;
-use nacre::push::list::list as list_bytes;
-use nacre::registry::{ListForm, ListKey, Registry};
+use nacre::internals::model::Row;
+use nacre::internals::push::dated;
+use nacre::internals::registry::{ListForm, ListKey, Registry};
 
 use crate::population::{instance, key, service};
 use crate::sized;
@@ -59,23 +59,24 @@ pub(crate) fn list(criterion: &mut Criterion) {
     for size in sizes() {
         let registry = registry(size);
         let service = registry.find_service(&service(0)).unwrap();
-        let bytes = list_bytes(&service, &how, || NOW_MS);
+        let list_bytes = || dated(&service, &how, NOW_MS).expect("the list fits an answer").joined();
+        let bytes = list_bytes();
         assert_eq!(memchr::memmem::find_iter(&bytes, b"\"instanceId\"").count(), size);
         group.throughput(Throughput::ElementsAndBytes { elements: size as u64, bytes: bytes.len() as u64 });
         group.bench_function(BenchmarkId::new("cached", size), |bencher| {
-            bencher.iter(|| black_box(list_bytes(&service, &how, || NOW_MS)));
+            bencher.iter(|| black_box(list_bytes()));
         });
-        assert_eq!(list_bytes(&service, &how, || NOW_MS), bytes, "the list is the same as before");
+        assert_eq!(list_bytes(), bytes, "the list is the same as before");
         let changes = [1, 0].map(|version| Row::Instance(key(service.key(), size / 2), Some(instance(version))));
         group.bench_function(BenchmarkId::new("after a change", size), |bencher| {
             let mut turn = changes.iter().cycle();
             bencher.iter(|| {
                 registry.apply(turn.next().unwrap().clone(), 1, true).unwrap();
-                black_box(list_bytes(&service, &how, || NOW_MS))
+                black_box(list_bytes())
             });
         });
         registry.apply(changes[0].clone(), 1, true).unwrap();
-        assert_ne!(list_bytes(&service, &how, || NOW_MS), bytes, "the list has changed");
+        assert_ne!(list_bytes(), bytes, "the list has changed");
     }
     group.finish();
 }

@@ -5,10 +5,9 @@
 use std::time::{Duration, Instant};
 
 use criterion::{Criterion, Throughput};
-use nacre::health::TICK_MS;
-use nacre::health::expiry::Expiry;
-use nacre::model::InstanceKey;
-use nacre::registry::{Change, Registry, Slot};
+use nacre::internals::health::{Expiry, TICK_MS};
+use nacre::internals::model::InstanceKey;
+use nacre::internals::registry::{Change, Registry, Slot};
 use std::sync::Arc;
 
 use crate::population::rows;
@@ -36,7 +35,7 @@ impl World {
         let (registry, mut expiry) = (Registry::default(), Expiry::new(0, true, None));
         let (mut slots, mut keys) = (Vec::with_capacity(count), Vec::new());
         for row in rows(count, 0) {
-            let nacre::model::Row::Instance(key, _) = &row else { continue };
+            let nacre::internals::model::Row::Instance(key, _) = &row else { continue };
             // Keep only a tenth of the keys. That is enough to measure how fast instances are found by their keys, and
             // all keys would need as much memory as the registry.
             if keys.len() < count / 10 {

@@ -4,15 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use nacre::tools::client::{self, Connection, Request, Session};
-use nacre::tools::generator::Until;
-use nacre::tools::generator::engine::{Calls, Engine, Failure, Pace, Work};
+use nacre::internals::measure::{self, Calls, Connection, Engine, Failure, Pace, Request, Session, Until, Work};
 
 use crate::server::Server;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) type Stats = nacre::tools::stats::LoadStatsOf<()>;
+pub(crate) type Stats = nacre::internals::measure::LoadStatsOf<()>;
 
 /// Registers the instances whose numbers are in `numbers`, over connections that are spread over the nodes.
 pub(crate) fn register(
@@ -24,7 +22,7 @@ pub(crate) fn register(
         move |number| ((), Request { method: "POST", ..Request::get(format!("/v1/ns/instance?{}", query(number))) });
     let works = (0..connections).zip(servers.iter().cycle()).map(|(first, server)| {
         let session =
-            Session::anonymous(client::Server::parse(&server.address().to_string(), false).expect("loopback"));
+            Session::anonymous(measure::Server::parse(&server.address().to_string(), false).expect("loopback"));
         Calls::new(Connection::new(&session, TIMEOUT), numbers.clone().skip(first).step_by(connections).map(request))
     });
     let done = Engine::new(1, TIMEOUT, &Arc::default()).run(works.collect(), until.into(), |_| {});

@@ -257,7 +257,7 @@ pub(crate) async fn forward<T>(
         && (answer.is_some() || !facts.instances.is_empty())
     {
         // An error here only means that this node has not stored the change yet.
-        let _ = cluster.merge_from(&owner, facts).await;
+        let _ = cluster.merge(&owner, facts).await;
     }
     if let Some(key) = lacking.filter(|key| answer.is_some() && app.registry.find(key).is_none()) {
         Box::pin(cluster.adopt(&owner, key)).await;

@@ -11,7 +11,6 @@
 
 pub(crate) mod beats;
 pub(crate) mod connected;
-#[doc(hidden)]
 pub mod keeper;
 pub(crate) mod lists;
 mod meant;
@@ -19,8 +18,6 @@ pub(crate) mod rejected;
 mod to_the_end;
 pub(crate) mod updates;
 
-#[doc(hidden)]
-pub use crate::compat::holders;
 pub use beats::record_beat;
 pub(crate) use meant::Search;
 pub use updates::Verb;

@@ -38,7 +38,7 @@ pub(crate) fn subscribe_udp(
     recovery::note_subscriber(app, &service, || format!("UDP {}:{}", request.client_ip, request.udp_port));
     let is_known = admitted.login().is_some() || admitted.is_member();
     let proof = is_known.then(|| Box::new(admitted.clone()) as Proof);
-    request.clusters.len() <= MAX_CLUSTERS_BYTES && app.push.subscribe_with(service, request, proof)
+    request.clusters.len() <= MAX_CLUSTERS_BYTES && app.push.subscribe(service, request, proof)
 }
 
 /// Starts the thread that sends datagrams to the subscribers that may read them.
@@ -52,14 +52,7 @@ pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sende
         let is_restored = proof.is_none() && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms);
         is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service)
     });
-    Sender::start_with(
-        app.push.clone(),
-        app.registry.clone(),
-        app.commit.clone(),
-        bind,
-        gate,
-        app.state().faults.clone(),
-    )
+    Sender::start(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate, app.state().faults.clone())
 }
 
 /// Subscribes a connected client. Call this before reading the list for the answer, so that no change is missed.

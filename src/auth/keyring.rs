@@ -56,10 +56,10 @@ impl Keyring {
         before != loan
     }
 
-    /// Like [`Tokens::read_bound`], with the lent keys.
-    pub(super) fn read_bound(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
+    /// Like [`Tokens::read`], with the lent keys.
+    pub(super) fn read(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
         for (loan, tokens) in self.loans.read().values().filter(|(loan, _)| now_s < loan.until_s) {
-            match tokens.read_bound(token, now_s) {
+            match tokens.read(token, now_s) {
                 Ok((claims, password)) => {
                     return Ok((Claims { expires_s: claims.expires_s.min(loan.until_s), ..claims }, password));
                 }
@@ -79,7 +79,7 @@ mod tests {
     fn a_token_ends_with_the_loan_of_its_key() {
         let (keyring, key) = (Keyring::new(vec![1; 32]), vec![2; 32]);
         let token = Tokens::new(&key, 900).issue("joe", None, 100).unwrap();
-        let end = |now_s| keyring.read_bound(&token, now_s).map(|(claims, _)| claims.expires_s);
+        let end = |now_s| keyring.read(&token, now_s).map(|(claims, _)| claims.expires_s);
         assert_eq!(end(100), Err(TokenError::Invalid));
         assert!(keyring.set("a", Some(Loan { key: key.clone(), until_s: 500 }), 100));
         assert_eq!([end(499), end(500)], [Ok(500), Err(TokenError::Invalid)]);

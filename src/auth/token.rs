@@ -98,7 +98,7 @@ impl Tokens {
     }
 
     /// Verifies `token` at the Unix time `now_s`. Returns its content, and the digest of the password that it is bound to.
-    pub(crate) fn read_bound(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
+    pub(crate) fn read(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
         let json = signature::verify(&self.key, token).ok_or(TokenError::Invalid)?;
         let Content { sub, exp, pwd, pwh } = serde_json::from_slice(&json).map_err(|_| TokenError::Invalid)?;
         if exp <= now_s {
@@ -131,7 +131,7 @@ mod tests {
         let parts: Vec<&str> = token.split('.').collect();
         assert_eq!(parts[0], coded(r#"{"alg":"HS256"}"#));
         assert_eq!(parts[1], coded(r#"{"sub":"nacos","exp":19000}"#));
-        assert_eq!(tokens.read(&token, 18_999).unwrap().user, "nacos");
+        assert_eq!(tokens.read(&token, 18_999).unwrap().0.user, "nacos");
         assert_eq!(tokens.read(&token, 19_000), Err(TokenError::Expired));
         assert_eq!(Tokens::new(LONG, 1).read(&token, 1_000), Err(TokenError::Invalid));
     }

@@ -134,7 +134,7 @@ impl StoreCommand {
     /// Returns where the data of the node are, and the file to export to or to import from. The file is `None` for
     /// standard output or standard input. The error says which argument is missing or superfluous. `data_dir` is the
     /// value of `--data-dir`.
-    pub(crate) fn paths_with(&self, data_dir: Option<PathBuf>) -> Result<(DataFlags, Option<PathBuf>), String> {
+    pub(crate) fn paths(&self, data_dir: Option<PathBuf>) -> Result<(DataFlags, Option<PathBuf>), String> {
         let (DataFlags { dir: first, home }, second) = match self.clone() {
             Self::Inspect { data, .. }
             | Self::Verify { data, .. }
@@ -169,7 +169,7 @@ impl StoreCommand {
 
 /// Returns the data directory and the file of a command.
 fn find(command: &StoreCommand, data_dir: Option<PathBuf>) -> Result<(PathBuf, Option<PathBuf>), String> {
-    let (data, file) = command.paths_with(data_dir).map_err(|text| format!("{text} (see nacre store --help)"))?;
+    let (data, file) = command.paths(data_dir).map_err(|text| format!("{text} (see nacre store --help)"))?;
     if let Some(dir) = data.dir {
         return Ok((dir, file));
     }

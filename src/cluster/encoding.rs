@@ -53,7 +53,7 @@ mod tests {
     use crate::model::command::Facts;
 
     fn assert_refused(bytes: &[u8]) {
-        let time = ClusterTime::new(1, 5_000, 0);
+        let time = ClusterTime::new(1, 5_000_000);
         let decoded = decode::<Sync>(&time, bytes);
         assert!(matches!(decoded, Err(Error::Input(_))), "{decoded:?} of {bytes:?}");
         assert!(time.now_us() < 10_000_000, "the time of an invalid message was adopted");
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn the_receiver_of_a_message_adopts_its_time() {
-        let (ahead, behind) = (ClusterTime::new(1, 5_000, 300_000), ClusterTime::new(2, 5_000, 0));
+        let (ahead, behind) = (ClusterTime::new(1, 305_000_000), ClusterTime::new(2, 5_000_000));
         let message = encode(&ahead, &Answer::Differ(vec![7])).unwrap();
         assert_eq!(decode(&behind, &message), Ok(Answer::Differ(vec![7])));
         assert!(behind.stamp().time_us > 305_000_000);
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn other_bytes_are_refused() {
-        let message = encode(&ClusterTime::new(1, 5_000, 300_000), &Sync::Change(Facts::default())).unwrap();
+        let message = encode(&ClusterTime::new(1, 305_000_000), &Sync::Change(Facts::default())).unwrap();
         let (version, content) = message.split_first().unwrap();
         assert_refused(&[&[version + 1], content].concat());
         assert_refused(&[&message[..], b"more"].concat());

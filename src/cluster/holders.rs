@@ -136,7 +136,7 @@ impl Cluster {
     async fn fetch(self: Arc<Self>, from: String, key: InstanceKey) {
         if let Ok(Answer::Facts(facts)) = self.exchange(&from, Request::Sync(Sync::Copy(key))).await {
             // If the copy can't be stored now, the next comparison brings it again.
-            let _ = self.merge_from(&from, facts).await;
+            let _ = self.merge(&from, facts).await;
         }
     }
 

@@ -85,17 +85,17 @@ mod tests {
         let presumed = Fact { age_ms: Some(u64::MAX - 1), ..fact(true) };
         assert_eq!(Age::Presumed { delay_ms: 0 }.encode(), presumed.age_ms);
         let facts = Facts { services: Vec::new(), instances: vec![presumed] };
-        let bytes = encoding::encode(&ClusterTime::new(1, 100_000, 0), &facts).unwrap();
-        let arrived = decode::<Facts>(&ClusterTime::new(2, 106_000, 0), &bytes).unwrap().instances;
+        let bytes = encoding::encode(&ClusterTime::new(1, 100_000_000), &facts).unwrap();
+        let arrived = decode::<Facts>(&ClusterTime::new(2, 106_000_000), &bytes).unwrap().instances;
         assert!(matches!(arrived[0].age(), Age::Presumed { delay_ms: 3_000..12_000 }), "{arrived:?}");
     }
 
     #[test]
     fn a_delay_counts_and_a_lagging_clock_does_not() {
         let facts = Facts { services: Vec::new(), instances: vec![fact(true), fact(false)] };
-        let bytes = encoding::encode(&ClusterTime::new(1, 100_000, 0), &facts).unwrap();
+        let bytes = encoding::encode(&ClusterTime::new(1, 100_000_000), &facts).unwrap();
         for (arrival_ms, ages_ms) in [(50_000, 7..3_000), (106_000, 3_000..12_000), (700_000, 7..8)] {
-            let arrived = decode::<Facts>(&ClusterTime::new(2, arrival_ms, 0), &bytes).unwrap().instances;
+            let arrived = decode::<Facts>(&ClusterTime::new(2, arrival_ms * 1_000), &bytes).unwrap().instances;
             assert!(ages_ms.contains(&arrived[0].age_ms.unwrap()), "{arrival_ms}: {arrived:?}");
             assert_eq!(arrived[1].age_ms, Some(7));
         }

@@ -213,7 +213,7 @@ impl Batch {
     /// seconds.
     pub(super) fn append_to(&self, store: &mut Store) -> Result<(), StoreError> {
         let can_wait = self.rows().all(|row| matches!(row, Row::Subscription(..)));
-        if can_wait { Ok(store.append_later(self.rows())?) } else { store.try_append(self.rows()) }
+        if can_wait { Ok(store.append_later(self.rows())?) } else { store.append(self.rows()) }
     }
 
     /// Applies the batch to the registry, and counts the results of the commands in `status`.

@@ -28,7 +28,6 @@ pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u6
 }
 
 /// Carries out `command` as an entry of the Raft log.
-#[doc(hidden)]
 pub fn carry_out_agreed(registry: &Registry, command: Command, now_ms: u64) -> Done {
     run(registry, Request { agreed: Some("null".into()), ..Request::new(command, Stamp::default()) }, now_ms, None)
 }

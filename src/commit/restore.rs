@@ -139,7 +139,7 @@ impl<'s> Start<'s> {
     fn open_generation(&mut self) -> Result<(), StoreError> {
         // The rows are only needed after damage.
         let mut rows = std::iter::once_with(|| self.registry.rows()).flatten();
-        self.report.moved_aside = self.store.try_start_generation(&mut rows)?;
+        self.report.moved_aside = self.store.start_generation(&mut rows)?;
         Ok(())
     }
 }

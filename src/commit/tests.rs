@@ -16,12 +16,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::FutureExt;
 
 use super::*;
+use crate::model::Durability;
 use crate::model::command::{Facts, MetadataChange, Patch, Scope};
 use crate::model::fact::Fact;
 use crate::model::fixtures::{address_of, key, key_at, with_metadata};
 use crate::model::lifetime::Lifetime;
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Instance, InstanceKey, Metadata, ServiceKey};
-use crate::store::{Durability, Options as StoreOptions, StoreStats};
+use crate::store::{Options as StoreOptions, StoreStats};
 
 /// Returns the key that tests use for their first or only instance.
 fn first() -> InstanceKey {
@@ -359,7 +360,7 @@ fn a_refused_registration_leaves_no_service_that_could_not_be_stored() {
 #[test]
 fn a_full_queue_refuses_at_once() {
     let (queue, requests) = sync_channel(1);
-    let time = Arc::new(ClusterTime::new(0, 0, 0));
+    let time = Arc::new(ClusterTime::new(0, 0));
     let commit = Commit {
         lookout: Arc::default(),
         budget: Arc::default(),
@@ -481,7 +482,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
         options: Options::new(store_options),
         listeners: Vec::new(),
         feed: None,
-        time: Arc::new(ClusterTime::new(0, 0, 0)),
+        time: Arc::new(ClusterTime::new(0, 0)),
         requests: sync_channel(1).1,
         status: Arc::default(),
         deferred: None,

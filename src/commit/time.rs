@@ -20,10 +20,11 @@ pub struct ClusterTime {
 impl ClusterTime {
     /// Creates the clock of `node`. It is `ahead_ms` ahead of the system clock, by the later times of peers.
     pub(super) fn ahead_by(node: u32, ahead_ms: u64) -> Self {
-        Self::showing(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
+        Self::new(node, wall_now_us().saturating_add(ahead_ms.saturating_mul(1_000)))
     }
 
-    pub(crate) fn showing(node: u32, time_us: u64) -> Self {
+    /// Creates the clock of `node`, which now shows the Unix time `time_us`.
+    pub(crate) fn new(node: u32, time_us: u64) -> Self {
         Self { clock: ClusterClock::new(node, time_us), began: Instant::now() }
     }
 

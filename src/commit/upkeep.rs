@@ -68,7 +68,7 @@ impl Committer {
         let rows = || self.registry.row_count() as u64;
         self.time.keep_up();
         self.store.note_ahead(self.time.ahead_ms());
-        let ticked = self.store.try_tick(wall_now_ms(), rows);
+        let ticked = self.store.tick(wall_now_ms(), rows);
         self.feed.iter().for_each(|feed| feed.note_alive(self.store.noted_ms()));
         self.notes.look_after(&self.registry, &mut self.store, now);
         let is_compaction_due = self.measure();
@@ -88,7 +88,7 @@ impl Committer {
         // Writing a large registry takes long. Count each row as progress, because otherwise this thread would seem to
         // hang.
         let mut rows = self.registry.rows().inspect(|_| self.status.count_turn());
-        match self.store.try_start_generation(&mut rows) {
+        match self.store.start_generation(&mut rows) {
             Ok(_) => {
                 tracing::warn!(
                     instances = self.registry.instance_count(),
@@ -150,7 +150,7 @@ impl Committer {
             self.compaction = Some(RowCursor::start(&self.registry));
         }
         let Some(place) = &mut self.compaction else { return Ok(()) };
-        if self.store.try_compact(&mut place.rows(&self.registry))? {
+        if self.store.compact(&mut place.rows(&self.registry))? {
             self.compaction = None;
         }
         Ok(())

@@ -18,9 +18,10 @@ use super::group::Lineage;
 use super::log::{DISMISSED_BY, ID, LINEAGE, State, VOTE, check_format, json, record};
 use super::types::{Entry, Fault, Id, Position};
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::os::clock::wall_now_ms;
 use crate::store::raft_log::{RaftLog, RaftLogUpdate};
-use crate::store::{Durability, upgrade};
+use crate::store::upgrade;
 
 /// Makes a stopped node the only voter of a new Raft group, which succeeds the node's old group. `data` is the data
 /// folder of the node. Returns a message for the operator.

@@ -87,7 +87,7 @@ impl AsyncRaftLog {
     pub(super) async fn write_at(&self, level: Level, writing: RaftLogUpdate) -> Result<(), Fault> {
         let write = move |raft_log: &mut RaftLog| {
             raft_log.raise_level(level);
-            raft_log.try_write(writing)
+            raft_log.write(writing)
         };
         self.with_healing(write).await
     }
@@ -110,7 +110,9 @@ impl AsyncRaftLog {
             tokio::time::sleep(pause).await;
             match self.with(RaftLog::rewrite).await? {
                 Ok(()) => break,
-                Err(reason) => tracing::warn!(target: LOG, reason, "still can't write the Raft log"),
+                Err(reason) => {
+                    tracing::warn!(target: LOG, reason = reason.to_string(), "still can't write the Raft log")
+                }
             }
             pause = (pause * 2).min(HEAL_BACKOFF.1);
         }

@@ -27,8 +27,8 @@ use super::state_machine;
 use super::types::{Config, Entry, Fault, Id, Position, Raft};
 use super::{GROUP, Inner};
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::model::member::Member;
-use crate::store::Durability;
 use crate::store::raft_log::RaftLogUpdate;
 
 /// Time limit for asking another member which Raft group it belongs to.

@@ -18,8 +18,8 @@ use super::progress::Progress;
 use super::round::Round;
 use super::types::{Id, Metrics};
 use super::{Consensus, GROUP, Inner};
+use crate::model::Durability;
 use crate::model::member::Member;
-use crate::store::Durability;
 
 /// The log target of the modules that take the steps.
 pub(super) const TARGET: &str = module_path!();

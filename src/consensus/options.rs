@@ -6,7 +6,7 @@ use openraft::SnapshotPolicy;
 
 use super::{GROUP, network};
 use crate::error::{Error, Result};
-use crate::store::Durability;
+use crate::model::Durability;
 
 /// Size in bytes of the parts in which a snapshot is sent.
 const CHUNK_BYTES: u64 = 128 * 1024;
@@ -50,7 +50,7 @@ impl Options {
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
-            durability: Durability::default(),
+            durability: Durability::Synced,
             rows_may_be_missing: false,
             heartbeat_ms: 200,
             election_ms: (500, 1_000),

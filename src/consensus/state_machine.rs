@@ -69,7 +69,6 @@ pub trait Apply: Send + Sync + 'static {
     }
 
     /// Like [`for_user`](Self::for_user), but the journal also gets the address and the time of the request.
-    #[doc(hidden)]
     fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {
         self.for_user(author.user.as_ref()?)
     }

@@ -24,11 +24,11 @@ use std::thread::JoinHandle;
 use super::*;
 use crate::cluster::message::Failure;
 use crate::commit::{self, Commit};
+use crate::model::Durability;
 use crate::model::clock::AwakeClock;
 use crate::model::command::Outcome;
 use crate::model::member::Member;
 use crate::model::{Instance, InstanceKey, ServiceKey};
-use crate::store::Durability;
 use crate::store::Options as StoreOptions;
 use simulation::World;
 

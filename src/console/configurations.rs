@@ -41,8 +41,8 @@ use super::{Content, Status};
 use crate::api;
 use crate::auth::access::ADMIN;
 use crate::error::Error;
+use crate::model::Durability;
 use crate::model::configuration::{Key, Signature};
-use crate::settings::Durability;
 
 /// The paths of the pages about configurations.
 pub(super) const PAGES: [&str; 3] = ["configurations", "configuration", "editor"];

@@ -15,8 +15,8 @@ use super::widgets::{Severity, copy_button, duration, number, status, time};
 use super::words::{Words, fill};
 use super::{Content, backups};
 use crate::api;
+use crate::model::Durability;
 use crate::model::restart::{Restart, RestoreReport};
-use crate::settings::Durability;
 
 /// The format of times on this page. It includes milliseconds, because a restart often takes less than a second.
 const TIME_FORMAT: &str = "%H:%M:%S%.3f";

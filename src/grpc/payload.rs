@@ -2,7 +2,7 @@
 //!
 //! All messages have the same form, a [`Payload`]. It contains the name of its type, such as `InstanceRequest`, and a
 //! JSON text. The library `prost` translates a payload to bytes and back. A node sends and receives these
-//! bytes with the module `frames`, and a client can use the library `tonic`.
+//! bytes with the module `frames`.
 
 use std::collections::HashMap;
 
@@ -10,9 +10,6 @@ use bytes::Bytes;
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len, message};
 use tonic::Status;
-
-#[doc(hidden)]
-pub use crate::compat::codec::PayloadCodec;
 
 /// The maximum size of the type and the headers of a message, in bytes.
 const MAX_METADATA_BYTES: usize = 64 << 10;

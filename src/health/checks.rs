@@ -60,7 +60,7 @@ impl Checks {
     ///
     /// # Errors
     /// [`Error::Setup`] if the thread or its runtime can't be started.
-    pub(crate) fn start_within(
+    pub(crate) fn start(
         (reach, in_flight): (Reach, usize),
         commit: Commit,
         clock: AwakeClock,

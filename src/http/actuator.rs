@@ -14,8 +14,7 @@ use super::auth::session::is_https;
 use super::call::{Call, Step};
 use super::path::{self, Path};
 use super::reply::Reply;
-#[doc(hidden)]
-pub use crate::api::{Actuator, Collect};
+use crate::api::Collect;
 use crate::error::{Error, Result};
 use crate::os::task::spawn_blocking;
 use crate::wire::json;

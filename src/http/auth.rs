@@ -32,8 +32,7 @@ use crate::auth::Area;
 use crate::auth::access::{Access, Refusal};
 use crate::auth::lockout::Source;
 use crate::auth::password::Attempt;
-#[doc(hidden)]
-pub use crate::auth::{Auth, Options, password, token};
+use crate::auth::{Auth, token};
 use crate::error::Result;
 
 /// The start of an `Authorization` header that carries a token. The token follows.

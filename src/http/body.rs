@@ -9,9 +9,6 @@ use hyper::body::{Body, Incoming};
 use crate::net::budget::append;
 use crate::net::conn::Conn;
 
-#[doc(hidden)]
-pub use crate::compat::http::MAX_FORM_BYTES;
-
 /// The reason why a request body could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BodyError {

@@ -16,15 +16,13 @@ use super::like_2;
 use super::params::Params;
 use super::reply::Reply;
 use super::routes::{Heartbeats, Route};
+use crate::api::App;
 use crate::api::accounts;
 use crate::api::admit::{Admitted, Credentials};
 use crate::api::instances::{Dialect, Search};
 use crate::api::misses::Asker;
+use crate::api::services::check_format;
 use crate::api::services::{self, Service};
-#[doc(hidden)]
-pub use crate::api::{App, services::check_format};
-#[doc(hidden)]
-pub use crate::compat::http::Then;
 use crate::error::{Error, Result};
 use crate::model::settings::Switches;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end, joined};
@@ -88,10 +86,6 @@ impl Caller {
 pub enum Step {
     /// Send this answer to the client.
     Answer(Reply),
-    /// Carry out the command, then send the answer that [`Then`] describes. This is for programs with handlers and a
-    /// router of their own. The handlers here return [`Step::Wait`] for a change.
-    #[doc(hidden)]
-    Write(crate::model::command::Command, Then),
     /// Run this slow closure on a worker thread. The closure returns another step, which the router carries out next.
     Blocking(Work),
     /// Run this closure on a worker thread. It builds a page of the web console.

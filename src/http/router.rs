@@ -40,8 +40,6 @@ use crate::api::current::Standing;
 use crate::api::state::SLOW_ANSWERS_WAITING;
 use crate::api::{self, App, forwarding};
 use crate::auth::access::{Access, PEER};
-#[doc(hidden)]
-pub use crate::console::routes::traffic;
 use crate::error::{Error, Refusal, Result};
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
@@ -342,7 +340,6 @@ impl Router {
             match step? {
                 Step::Answer(reply) => return Ok(reply),
                 // No other program can add a route to this router, and no handler here has a command.
-                Step::Write(..) => return Err(Error::Setup("a handler must call a use case".into())),
                 Step::Later(wait, reply) => return Ok(self.polls.delay(wait, conn, reply).await),
                 Step::Hold(wait, earlier, reply) => {
                     return self.polls.delay_until(wait, conn, earlier, reply).await;

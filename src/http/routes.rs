@@ -30,8 +30,6 @@ use super::params::Params;
 use super::reply::Reply;
 use crate::auth::Area;
 use crate::auth::access::Access;
-#[doc(hidden)]
-pub use crate::console::routes::ROUTES;
 use crate::error::Result;
 
 /// A function that finds the service that a request is about. It must read the same parameters as the handler of the
@@ -310,6 +308,7 @@ mod tests {
     use std::collections::HashSet;
 
     use super::*;
+    use crate::console::routes::ROUTES;
 
     #[test]
     fn every_method_and_path_has_one_route() {

@@ -26,12 +26,8 @@ use crate::api::instances::lists::DatedList;
 use crate::net::conn::{Conn, Order, Watched};
 use crate::net::faulty::Faulty;
 use crate::net::server::linger;
+use crate::net::server::{Limits, Server};
 use crate::net::tls::Stream;
-#[doc(hidden)]
-pub use crate::net::{
-    server::{Limits, Server, Stats},
-    tls,
-};
 
 #[cfg(test)]
 mod tests;

@@ -12,15 +12,13 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use super::actuator::Actuator;
 use super::call::{Call, Caller};
 use super::params::Params;
-use super::router::{self, Router};
-use super::routes::ROUTES;
-use crate::api::App;
+use super::router::Router;
 use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
+use crate::api::{Actuator, App};
 use crate::auth::{Auth, Options, password};
 use crate::cluster::core::Settings;
 use crate::cluster::driver::PendingChanges;
@@ -28,6 +26,8 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::{self, Commit};
+use crate::console::routes::{self, ROUTES};
+use crate::model::Durability;
 use crate::model::Row;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::clock::AwakeClock;
@@ -39,7 +39,7 @@ use crate::net::server::{Limits, Server};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::{Config, Flags};
-use crate::store::{Durability, Options as StoreOptions};
+use crate::store::Options as StoreOptions;
 
 /// The maximum sizes of request bodies, from clients and from members of the cluster.
 const MAX_BODY_BYTES: (usize, usize) = (1 << 20, 8 << 20);
@@ -138,7 +138,12 @@ impl World {
         let restart = Restart::new(started.restored, RestoredCounts::default(), 1);
         let events = Arc::new(Events::new(registry.clone()));
         let config = Config::load(&Flags::default(), []).unwrap();
-        let console = Arc::new(Console::new(restart, events, started.stats, &config));
+        let console = Arc::new(Console::with_state(
+            restart,
+            events,
+            started.stats,
+            crate::api::state::NodeState::new(&config, None),
+        ));
         let members = Arc::new(members);
         let app = App {
             cluster: clustered.then(|| {
@@ -155,8 +160,8 @@ impl World {
             live: LiveSettings::new(Vec::new(), MAX_BODY_BYTES.0, MAX_BODY_BYTES.1),
             port: 8848,
             function_mode: None,
-            auth: Auth::new(auth).unwrap(),
-            traffic: Arc::new(router::traffic()),
+            auth: Auth::new(auth, &[]).unwrap(),
+            traffic: Arc::new(routes::traffic()),
             actuator: Actuator { info: false, prometheus: false, collect: Arc::new(|| Ok(String::new())) },
             console,
             switch_lookup: tokio::sync::mpsc::channel(1).0,
@@ -218,7 +223,7 @@ impl World {
         let dir = self.dir.clone();
         tokio::spawn(async move {
             let _dir = dir;
-            Server::new(Limits::default()).run(listener, answer, std::future::pending()).await
+            Server::alone(Limits::default()).run(listener, answer, std::future::pending()).await
         });
         Client { ip: ip.into(), to, base: String::new(), headers: String::new() }
     }

@@ -39,8 +39,6 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::server::{Journal, Server};
-#[doc(hidden)]
-pub use crate::compat::commands::bench as run;
 use crate::error::{Error, Result};
 use crate::measure::bench::flags::{BenchFlags, LightnessFlags, Mode, Part};
 use crate::measure::loadgen::fleet::{Fleet, MAX_INSTANCES};
@@ -78,7 +76,7 @@ const QUICK: &str = "This quick run only shows that everything works. To compare
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when something can't be measured.
-pub fn run_with(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
+pub fn run(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
     check_system("bench")?;
     if flags.bare_server {
         match bare::run(lightness)? {}

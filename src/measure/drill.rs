@@ -41,8 +41,6 @@ use self::process::ServerProcess;
 use self::report::DrillFigures;
 use self::round::Drill;
 use self::timeline::Timeline;
-#[doc(hidden)]
-pub use crate::compat::commands::drill as run;
 use crate::error::{Error, Result};
 use crate::measure::drill::flags::{ConfigDrillFlags, DrillFlags, WatchFlags};
 use crate::measure::loadgen::client::Session;
@@ -54,7 +52,7 @@ use crate::model::verdict::Verdict;
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when the server can't be started, stopped or used.
-pub fn run_with(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
+pub fn run(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
     check_system("drill")?;
     check_spans(flags)?;
     if configurations.configurations.is_none() && flags.services > flags.clients {

@@ -24,8 +24,6 @@ use serde::Serialize;
 
 use self::audience::{Audience, Outcome};
 use self::requests::Requests;
-#[doc(hidden)]
-pub use crate::compat::commands::load as run;
 use crate::error::{Error, Result};
 use crate::measure::load::flags::{ConfigLoadFlags, LoadFlags, Scenario};
 use crate::measure::loadgen::client::Session;
@@ -48,7 +46,7 @@ const MAX_RATE: f64 = 10_000_000.0;
 ///
 /// # Errors
 /// [`Error::Input`] for invalid combinations of flags; other errors when the load test can't run.
-pub fn run_with(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<Verdict> {
+pub fn run(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<Verdict> {
     let session = Session::from_flags(&flags.target)?;
     if flags.scenario.is_about_configurations() {
         return configurations::run(flags, configurations, &session);

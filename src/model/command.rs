@@ -144,12 +144,10 @@ pub enum Command {
     Amend(Address, Patch),
     /// Presumes an ephemeral instance dead, so that clients don't get it. The command does nothing if a heartbeat has
     /// arrived since `last_beat_ms`.
-    #[doc(hidden)]
     Presume { key: InstanceKey, last_beat_ms: u64, cause: Presumption },
 }
 
 /// Why an instance is presumed dead.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presumption {
     /// It is restored and unheard after a long downtime, or another service has taken its port over. That port may belong

@@ -159,7 +159,6 @@ impl Fact {
     }
 
     /// Notes that this copy has come from the member with the number `node`.
-    #[doc(hidden)]
     pub fn note_sender(&mut self, node: u32) {
         let is_its_client = self.instance.connected_client().is_some_and(|client| client.node == node);
         let age = match self.age() {

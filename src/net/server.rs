@@ -177,17 +177,24 @@ impl Server {
         let pool = (total < first.max_connections + second.max_connections)
             .then(|| Pool { places: Arc::new(Semaphore::new(total)), ports: [one.clone(), other.clone()] });
         let fit = |limits: Limits| Limits { max_connections: limits.max_connections.min(total), ..limits };
-        (Self::with_connections(fit(first), one, pool.clone()), Self::with_connections(fit(second), other, pool))
+        (Self::new(fit(first), one, pool.clone()), Self::new(fit(second), other, pool))
     }
 
     /// Creates the server for a further port, which only shares the trusted proxies.
     pub(crate) fn with_same_proxies(&self, limits: Limits) -> Self {
         let mut connections = Connections::new(Budget::new(limits.max_body_memory));
         connections.proxies = Arc::clone(&self.shared.connections.proxies);
-        Self::with_connections(limits, connections.into(), None)
+        Self::new(limits, connections.into(), None)
     }
 
-    pub(crate) fn with_connections(limits: Limits, connections: Arc<Connections>, pool: Option<Pool>) -> Self {
+    /// Creates a server that shares nothing with another one.
+    #[cfg(test)]
+    pub(crate) fn alone(limits: Limits) -> Self {
+        let connections = Connections::new(Budget::new(limits.max_body_memory));
+        Self::new(limits, connections.into(), None)
+    }
+
+    fn new(limits: Limits, connections: Arc<Connections>, pool: Option<Pool>) -> Self {
         let all_places = u32::try_from(limits.max_connections).unwrap_or(u32::MAX).max(1);
         let shared = Shared {
             connections,

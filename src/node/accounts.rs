@@ -37,7 +37,7 @@ const TURN_CHECKS: usize = 4;
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
 pub(super) fn auth(config: &Parsed) -> Result<Auth> {
-    let auth = Auth::with_areas(options(config)?, &areas(config))?;
+    let auth = Auth::new(options(config)?, &areas(config))?;
     token_keys::restore(config, &auth);
     // A member serves logins before it can change a password.
     auth.bars_default_password.store(replacement(config).is_some(), Ordering::Release);

@@ -15,12 +15,13 @@ use crate::cluster::{Cluster, Parts};
 use crate::commit::Commit;
 use crate::error::Result;
 use crate::health::IsOwner;
+use crate::model::Durability;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::os::task::erased;
 use crate::registry::Registry;
 use crate::settings::Parsed;
-use crate::settings::{self, Config, Durability, NamedBy};
+use crate::settings::{self, Config, NamedBy};
 use crate::store::RestoreReport;
 
 /// Before a starting node accepts clients, it compares its data with another member. It checks at this interval whether

@@ -12,7 +12,6 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 
 use super::cluster::SharedState;
-use super::restore::durability;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::cluster::message::Failure;
@@ -54,13 +53,13 @@ pub(super) async fn start(
     cluster: Option<&Arc<Cluster>>,
 ) -> Result<Option<Consensus>, Error> {
     let mut options = options(config.raft, config.data_dir.join(FOLDER));
-    options.durability = durability(config);
+    options.durability = config.store.durability;
     options.rows_may_be_missing = restored.damage.is_some();
     let target = [&config.context_path, "/v1/core/raft"].concat();
     let transport = Arc::new(PeerTransport { peers: cluster.map(|cluster| cluster.peers().clone()), target });
     let SharedState { registry, members, commit, .. } = shared.clone();
     let (budget, apply) = (commit.budget().clone(), Arc::new(commit.clone()));
-    let group = Consensus::start_in(budget, options, apply, registry, members, transport).await?;
+    let group = Consensus::start(budget, options, apply, registry, members, transport).await?;
     if let Some(group) = &group {
         route_own_commands(&commit, group, Handle::current());
     }

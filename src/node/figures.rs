@@ -25,6 +25,7 @@ use crate::commit::Commit;
 use crate::consensus::Consensus;
 use crate::error::Result;
 use crate::health::counters::HealthCounters;
+use crate::model::OnFailure;
 use crate::model::clock::AwakeClock;
 use crate::net::server::Server;
 use crate::push::Push;
@@ -71,8 +72,8 @@ impl Settings {
         Self {
             durability: config.store.durability.as_str(),
             on_failure: match config.store.on_failure {
-                crate::settings::OnFailure::Refuse => "refuse",
-                crate::settings::OnFailure::Memory => "memory",
+                OnFailure::Refuse => "refuse",
+                OnFailure::Memory => "memory",
             },
             queue_len: config.commit.queue_len,
         }

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use crate::error::Result;
+use crate::model::Durability;
 use crate::settings::flags::StartFlags;
-use crate::settings::{Config, Durability, Flags};
+use crate::settings::{Config, Flags};
 
 /// The settings of a [`Node`](super::Node).
 ///

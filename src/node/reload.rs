@@ -111,7 +111,7 @@ impl Reload {
         // values.
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
-        self.app.auth.replace_with_areas(auth, &accounts::areas(&new))?;
+        self.app.auth.replace(auth, &accounts::areas(&new))?;
         *self.app.state().outsiders.servers.write() = servers;
         token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);

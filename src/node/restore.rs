@@ -9,17 +9,18 @@ use crate::commit::feed::Feed;
 use crate::commit::{Ephemeral, Started};
 use crate::error::{Error, Result};
 use crate::journal::{self, Journal};
+use crate::model::Durability;
 use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, JournalSettings, Parsed};
-use crate::store::{Durability, Options, RestoreReport};
+use crate::store::{Options, RestoreReport};
 
 /// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.
 /// The store is opened first, and it must stay untouched then.
 pub(super) fn check_folder(config: &Config) -> Result<()> {
-    if durability(config) == Durability::Off {
+    if config.store.durability == Durability::Off {
         return Ok(());
     }
     // If the folder stays locked, the store says so when it opens.
@@ -90,7 +91,7 @@ pub(super) fn finish(
 
 /// Returns the data folder, unless the node stores nothing.
 pub(super) fn data_dir(config: &Config) -> Option<std::path::PathBuf> {
-    (durability(config) != Durability::Off).then(|| config.data_dir.clone())
+    (config.store.durability != Durability::Off).then(|| config.data_dir.clone())
 }
 
 /// Starts the journal for the committer that has just `started`, before anything changes the `registry`.
@@ -122,20 +123,10 @@ pub(super) fn start_journal(
 /// Returns the options of the store as they are configured.
 pub(super) fn options(config: &Config) -> Options {
     Options {
-        durability: durability(config),
+        durability: config.store.durability,
         interval_ms: config.store.interval_ms,
         compact_min_bytes: config.store.compact_min_bytes,
         compact_factor: config.store.compact_factor,
         ..Options::new(&config.data_dir)
-    }
-}
-
-/// Returns the configured durability of the store, which the Raft log uses as well.
-pub(super) fn durability(config: &Config) -> Durability {
-    match config.store.durability {
-        settings::Durability::Synced => Durability::Synced,
-        settings::Durability::Written => Durability::Written,
-        settings::Durability::Interval => Durability::Interval,
-        settings::Durability::Off => Durability::Off,
     }
 }

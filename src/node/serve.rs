@@ -19,6 +19,7 @@ use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, roo
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
+use crate::model::Durability;
 use crate::net::conn::Conn;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
@@ -213,7 +214,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
         );
     }
     accounts::warn_if_unused(app);
-    if app.state().store_settings.durability == settings::Durability::Off {
+    if app.state().store_settings.durability == Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {
         room::warn_if_small(app, &config.data_dir);

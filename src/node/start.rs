@@ -167,7 +167,7 @@ impl Parts {
             .then(|| health::isolation::Watch::new(&registry, reach.clone(), longest_ms));
         let patience = health::Patience { away_ms: config.added.waits.member_lost_ms, isolation };
         let inbox = restored.audience.health.clone();
-        let health = Health::start_within((reach, checks), patience, registry, commit, clock, inbox, options)?;
+        let health = Health::start((reach, checks), patience, registry, commit, clock, inbox, options)?;
         Ok(self.health.insert(health).counters())
     }
 
@@ -263,9 +263,6 @@ fn commit_options(config: &Config, members: &Members) -> commit::Options {
         node: ownership::hash(&members.own().address()),
         queue_len: config.commit.queue_len,
         batch_rows: config.commit.batch_rows,
-        on_failure: match config.store.on_failure {
-            settings::OnFailure::Refuse => commit::OnFailure::Refuse,
-            settings::OnFailure::Memory => commit::OnFailure::Memory,
-        },
+        on_failure: config.store.on_failure,
     }
 }

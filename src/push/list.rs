@@ -14,8 +14,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::commit::Commit;
-#[doc(hidden)]
-pub use crate::compat::wire::list;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::registry::{DatedList, ListForm, ListKey, Protection, Registry, Service, ServiceView, Slot};
@@ -52,9 +50,9 @@ pub(crate) fn with_further_entries(instances: Vec<Listed>) -> Vec<Listed> {
     all
 }
 
-/// Returns the same list as [`list`] without copying it. Its text is printed once for each state of the service.
-/// Fails if the list is too large for an answer.
-pub(crate) fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result<DatedList> {
+/// Returns the list of a service with the Unix time `now_ms`, or a later one. Its text is printed once for each state of
+/// the service. Fails if the list is too large for an answer.
+pub fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result<DatedList> {
     if let Some(known) = service.list_at(key, now_ms) {
         return Ok(known);
     }

@@ -21,11 +21,11 @@ use super::socket::PushSocket;
 use super::state::numbering_ms;
 use super::{Gate, Push, costs, life_ms, list};
 use crate::commit::Commit;
-use crate::commit::wall_now_ms;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::model::command::Command;
 use crate::model::fault::{Delayed, Fault, Faults};
+use crate::os::clock::wall_now_ms;
 use crate::registry::{ListForm, ListKey, Registry};
 use crate::wire::list::unknown_service;
 use crate::wire::push as shape;
@@ -60,7 +60,7 @@ impl Sender {
     /// subscriptions to `commit`, which writes them to disk. The datagrams are sent from the local address `bind`. With
     /// `None`, the operating system chooses the address. A subscription ends when `gate` refuses a datagram for it, and
     /// the datagrams obey `faults`.
-    pub(crate) fn start_with(
+    pub(crate) fn start(
         push: Push,
         registry: Arc<Registry>,
         commit: Commit,

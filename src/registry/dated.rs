@@ -17,7 +17,7 @@ const MAX_DIGITS: usize = 20;
 
 /// The JSON text of a list of instances, and the time that one reader finds in it.
 #[derive(Debug, Clone)]
-pub(crate) struct DatedList {
+pub struct DatedList {
     printed: Bytes,
     /// Where the time stands in `printed`. The range is empty if this form of list has no time.
     place: Range<usize>,
@@ -67,7 +67,7 @@ impl DatedList {
     }
 
     /// Returns the text in one piece. It is only copied if its time differs from the printed one.
-    pub(crate) fn joined(self) -> Bytes {
+    pub fn joined(self) -> Bytes {
         let printed_time = self.printed.get(self.place.clone());
         let copy = self.with_text(|[before, time, after]| {
             (Some(time) != printed_time).then(|| {

@@ -39,7 +39,6 @@ const MAX_SHARED: usize = 10_000;
 const FORMER_MS: u64 = 86_400_000;
 
 /// What has come of a request for the pulse of a peer.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PulseResult {
     /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses),
@@ -122,7 +121,6 @@ pub(super) fn member_of(instance: &Instance) -> Option<u32> {
 
 impl Registry {
     /// Records the latest request for the pulse of the peer with the number `member`.
-    #[doc(hidden)]
     pub fn note_pulse(&self, member: u32, result: PulseResult, now_ms: u64) {
         let mut peers = self.leases.peers.write();
         let Peer { kind, renewed_ms, .. } = peers.remove(&member).unwrap_or_default();
@@ -197,13 +195,11 @@ impl Registry {
     }
 
     /// Returns the hashes of the addresses that this node holds, and whose rows name another member.
-    #[doc(hidden)]
     pub fn shared_addresses(&self) -> Vec<u64> {
         self.held.foreign(MAX_SHARED, digest::of_key)
     }
 
     /// Returns the numbers of the peers that claim an address.
-    #[doc(hidden)]
     pub fn claimants(&self, key: &InstanceKey) -> Vec<u32> {
         let named = self.find(key).and_then(|slot| slot.with(member_of));
         let hash = digest::of_key(key);
@@ -216,7 +212,6 @@ impl Registry {
     /// `sender` is the number of the peer that they have come from.
     ///
     /// Returns the peers to which this node has to send its own rows. A peer answers with its row if that differs.
-    #[doc(hidden)]
     pub fn screen(&self, sender: u32, facts: &mut Facts) -> Vec<(u32, InstanceKey)> {
         let mut questions = Vec::new();
         facts.instances.retain_mut(|fact| {

@@ -9,6 +9,7 @@ use ipnet::IpNet;
 
 use super::keys::{key, live, settings};
 use super::value::{self, boolean, one_of, size, whole};
+use crate::model::{Durability, OnFailure};
 
 /// The longest time in ms to which a property can be set: one year.
 const MAX_MS: u64 = 365 * 24 * 3_600_000;
@@ -187,40 +188,6 @@ settings! {
         /// Largest number of rows that are written to disk together.
         pub batch_rows: usize = key("nacre.commit.batch-rows", "4096"), whole(1, 1 << 16);
     }
-}
-
-/// The moment at which a client gets a success for its change. It decides which accidents the change survives.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Durability {
-    /// The client gets a success when the change is on the disk. The change survives a power loss.
-    Synced,
-    /// The client gets a success when the change was passed to the operating system. The change survives a killed
-    /// process, but not a power loss.
-    Written,
-    /// The client gets a success when the change is in memory. The store writes to the disk at a fixed interval. The
-    /// change survives a clean stop, but a crash can lose the latest changes.
-    Interval,
-    /// The client gets a success at once. Nothing is stored on disk.
-    Off,
-}
-
-impl Durability {
-    const WORDS: &'static [(&'static str, Self)] =
-        &[("synced", Self::Synced), ("written", Self::Written), ("interval", Self::Interval), ("off", Self::Off)];
-
-    /// Returns the name of this durability in the configuration, for example `synced`.
-    pub fn as_str(self) -> &'static str {
-        Self::WORDS.iter().find(|(_, mode)| *mode == self).map_or("", |(word, _)| word)
-    }
-}
-
-/// What happens to changes while nothing can be written to disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnFailure {
-    /// Clients get an error when they want to change something.
-    Refuse,
-    /// The node accepts changes, but only keeps them in memory. The log contains a warning about this.
-    Memory,
 }
 
 /// The TCP port for clients that use gRPC.

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::error::Error;
+use crate::model::{Durability, OnFailure};
 
 /// Creates a home folder whose `application.properties` has the given text.
 fn home_with(properties: &str) -> TempDir {

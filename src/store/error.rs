@@ -9,7 +9,7 @@ use crate::error::Error;
 
 /// The reason why a log can't be written or read. The texts are for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum StoreError {
+pub enum StoreError {
     /// The disk is full, or the quota of the file system is used up.
     NoSpace(String),
     /// A row is too large to be stored. The store itself still works.

@@ -20,10 +20,10 @@ use std::time::{Duration, Instant};
 
 use super::datadir::layout::SNAPSHOT;
 use super::datadir::{DataDir, free_name, utc};
-use super::options::Durability;
 use super::wal::{self, Wal};
 use super::{StoreError, codec, targets};
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::model::format::Level;
 use snapshot::SnapshotStore;
 
@@ -164,8 +164,8 @@ impl RaftLog {
     /// write fails.
     ///
     /// # Errors
-    /// The reason why the write failed. No later update is durable until [`try_rewrite`](Self::try_rewrite) succeeds.
-    pub(crate) fn try_write(&mut self, update: RaftLogUpdate) -> Result<(), StoreError> {
+    /// The reason why the write failed. No later update is durable until [`rewrite`](Self::rewrite) succeeds.
+    pub(crate) fn write(&mut self, update: RaftLogUpdate) -> Result<(), StoreError> {
         let has_records = !update.records.is_empty();
         let removed = update.remove;
         let records = update.records.into_iter().map(|(name, record)| (name.to_owned(), record)).collect();
@@ -183,7 +183,7 @@ impl RaftLog {
 
     /// Copies all Raft data of this node to a new file and removes the older files. The new file has no outdated
     /// entries. After a failed write, no further update can be stored until this function has succeeded.
-    pub(crate) fn try_rewrite(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn rewrite(&mut self) -> Result<(), StoreError> {
         self.disk.as_mut().map_or(Ok(()), |disk| disk.rewrite(&self.content))
     }
 
@@ -208,7 +208,7 @@ impl RaftLog {
         self.disk.as_ref().is_some_and(|disk| !disk.log.is_writable())
     }
 
-    /// Makes all writes fail until [`try_rewrite`](Self::try_rewrite) is called.
+    /// Makes all writes fail until [`rewrite`](Self::rewrite) is called.
     #[cfg(test)]
     pub(crate) fn break_disk(&mut self) {
         self.disk.as_mut().unwrap().log.fail();
@@ -221,9 +221,9 @@ impl RaftLog {
     }
 
     /// Stores `snapshot` durably and replaces the previous one. If this fails, the previous snapshot remains.
-    pub fn save_snapshot(&mut self, snapshot: Snapshot) -> Result<(), String> {
+    pub fn save_snapshot(&mut self, snapshot: Snapshot) -> Result<(), StoreError> {
         let saved = self.snapshots.save(&snapshot.head, |sink| sink(&snapshot.body));
-        saved.map(drop).map_err(|error| format!("{SNAPSHOT} can't be written: {error}"))
+        saved.map(drop).map_err(|error| StoreError::because(format_args!("{SNAPSHOT} can't be written"), &error))
     }
 
     /// Gives access to the snapshot in pieces.
@@ -409,6 +409,15 @@ impl Disk {
 }
 
 #[cfg(test)]
+impl RaftLog {
+    /// Reads the whole snapshot. A damaged one counts as missing.
+    pub(super) fn snapshot(&self) -> Option<Snapshot> {
+        let (head, body) = self.snapshots().open().unwrap()?;
+        Some(Snapshot { head, body: body.read(0, usize::MAX).unwrap() })
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use std::fs;
 
@@ -442,7 +451,7 @@ mod tests {
         let again = raft_log(&at);
         assert_eq!((again.content(), numbers(&again)), (&content, vec![2, 3, 4]));
         assert_eq!(again.content().records.get("vote").map(|value| value.to_vec()), Some(vec![7]));
-        assert_eq!(again.snapshot(), Ok(Some(snapshot)));
+        assert_eq!(again.snapshot(), Some(snapshot));
     }
 
     #[test]
@@ -483,7 +492,7 @@ mod tests {
             let mut raft_log = RaftLog::open(dir.path(), durability, 0).unwrap();
             raft_log.disk.as_ref().unwrap().log.faults().sync.set(true);
             let vote = RaftLogUpdate { records: vec![("vote", [7].into())], ..RaftLogUpdate::default() };
-            assert_eq!(raft_log.write(vote), Err("sync failed as asked".into()), "{durability}");
+            assert_eq!(raft_log.write(vote), Err("sync failed as asked".into()), "{durability:?}");
         }
     }
 
@@ -495,7 +504,7 @@ mod tests {
             let disk = raft_log.disk.as_mut().unwrap();
             disk.log.faults().sync.set(true);
             disk.synced_at -= SYNC_INTERVAL;
-            assert_eq!(raft_log.write(put(1..2)), Err("sync failed as asked".into()), "{durability}");
+            assert_eq!(raft_log.write(put(1..2)), Err("sync failed as asked".into()), "{durability:?}");
         }
     }
 
@@ -579,6 +588,6 @@ mod tests {
         let mut bytes = fs::read(&path).unwrap();
         bytes[50] ^= 1;
         fs::write(&path, bytes).unwrap();
-        assert_eq!(first.snapshot(), Ok(None));
+        assert_eq!(first.snapshot(), None);
     }
 }

@@ -54,7 +54,7 @@ fn open_with(options: Options) -> Result<Opened> {
     if let Some(damage) = &mut report.damage {
         *damage = damage.strip_suffix(&format!("; {AT_RISK}")).expect("the kinds of data at risk").to_owned();
     }
-    report.moved_aside = store.start_generation(&mut content.values().cloned())?;
+    report.moved_aside = store.start_generation(&mut content.values().cloned()).map_err(StoreError::into_error)?;
     Ok(Opened { store, report, content })
 }
 

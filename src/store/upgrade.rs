@@ -25,8 +25,9 @@ use super::format1::raft::{self, OldRaftLog};
 use super::format1::{self};
 use super::raft_log::RaftLog;
 use super::wal::{Wal, WalReport};
-use super::{COPY_BATCH_BYTES, Durability, Progress, codec};
+use super::{COPY_BATCH_BYTES, Progress, codec};
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::model::Row;
 use crate::model::settings::{Setting, SettingKey};
 use crate::os::names;
@@ -182,10 +183,10 @@ fn write_store(dir: &Path, raft_log: Option<&OldRaftLog>, progress: &dyn Fn(Prog
 
 fn write_raft_log(dir: &Path, old: OldRaftLog) -> Result<(), String> {
     let mut raft_log = RaftLog::open(dir, Durability::Synced, 0).map_err(|error| error.to_string())?;
-    raft_log.try_write(old.content).map_err(|error| error.to_string())?;
+    raft_log.write(old.content).map_err(|error| error.to_string())?;
     // This reads the entries back from the disk.
-    raft_log.try_rewrite().map_err(|error| error.to_string())?;
-    old.snapshot.map_or(Ok(()), |snapshot| raft_log.save_snapshot(snapshot))
+    raft_log.rewrite().map_err(|error| error.to_string())?;
+    old.snapshot.map_or(Ok(()), |snapshot| raft_log.save_snapshot(snapshot).map_err(|error| error.to_string()))
 }
 
 /// Carries out those of the steps 2 to 4 that are left. Returns the folder with the old files.

@@ -12,8 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
 use super::{json, lenient, metadata};
-#[doc(hidden)]
-pub use crate::compat::wire::unknown_answer;
 use crate::error::{Error, Result};
 use crate::model::{DEFAULT_BEAT_INTERVAL_MS, Metadata};
 
@@ -94,7 +92,7 @@ fn print_beat_answer(interval_ms: u64, light_enabled: bool) -> Bytes {
 
 /// Returns the answer to a heartbeat for an unknown instance. The code 20404 makes the client register the instance
 /// again. In the API of Nacos 2.x, it also says whether light heartbeats are allowed.
-pub(crate) fn unknown_answer_with(interval_ms: u64, light_beat_enabled: Option<bool>) -> Bytes {
+pub(crate) fn unknown_answer(interval_ms: u64, light_beat_enabled: Option<bool>) -> Bytes {
     json::to_vec(&Answer { client_beat_interval: interval_ms, code: 20_404, light_beat_enabled }).into()
 }
 
@@ -183,8 +181,8 @@ mod tests {
         assert_eq!(beat_answer(5000, true), r#"{"clientBeatInterval":5000,"code":10200,"lightBeatEnabled":true}"#);
         assert_eq!(beat_answer(0, true), r#"{"clientBeatInterval":0,"code":10200,"lightBeatEnabled":true}"#);
         assert_eq!(beat_answer(2500, false), r#"{"clientBeatInterval":2500,"code":10200,"lightBeatEnabled":false}"#);
-        assert_eq!(unknown_answer(5000), r#"{"clientBeatInterval":5000,"code":20404}"#);
-        assert_eq!(unknown_answer(4000), r#"{"clientBeatInterval":4000,"code":20404}"#);
+        assert_eq!(unknown_answer(5000, None), r#"{"clientBeatInterval":5000,"code":20404}"#);
+        assert_eq!(unknown_answer(4000, None), r#"{"clientBeatInterval":4000,"code":20404}"#);
     }
 
     proptest! {

@@ -9,8 +9,6 @@ use super::instance::{FullInstance, Host};
 use super::json::{self, Array, Object};
 use super::metadata::MetadataJson;
 use super::selector::SelectorJson;
-#[doc(hidden)]
-pub use crate::compat::wire::write_with_instances;
 use crate::model::{ClusterSettings, Metadata, ServiceKey, ServiceSettings};
 
 /// One cluster of a service that the console shows.
@@ -147,7 +145,7 @@ pub fn services<'a>(page: impl IntoIterator<Item = ServiceSummary<'a>, IntoIter:
 /// Appends a service with all its instances, as one element of a JSON array. The console gets this array if it sends
 /// the parameter `withInstances`. `clusters` are pairs of a cluster's name and its instances. Nacos 2 has further
 /// fields, which it never fills.
-pub(crate) fn write_in_full<'a, H>(
+pub(crate) fn write_with_instances<'a, H>(
     key: &ServiceKey,
     service: &Metadata,
     clusters: impl IntoIterator<Item = (&'a str, H), IntoIter: Clone>,

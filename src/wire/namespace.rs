@@ -4,8 +4,6 @@ use serde::Serialize;
 
 use super::configuration::Api;
 use super::json;
-#[doc(hidden)]
-pub use crate::compat::wire::{namespace as detail, namespaces as list};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::settings::Namespace;
 
@@ -46,7 +44,7 @@ impl<'a> NamespaceJson<'a> {
 
 /// Returns the list of namespaces as JSON. It begins with the public namespace. The others are those that operators
 /// have created, given as pairs of an id and a namespace. `count` returns the number of configurations for an id.
-pub(crate) fn list_counted<'a>(
+pub(crate) fn list<'a>(
     created: impl IntoIterator<Item = (&'a str, &'a Namespace)>,
     count: impl Fn(&str) -> usize,
 ) -> Vec<u8> {
@@ -57,7 +55,7 @@ pub(crate) fn list_counted<'a>(
 }
 
 /// Returns one namespace with its description as JSON. `None` stands for the public namespace.
-pub(crate) fn detail_counted(created: Option<(&str, &Namespace)>, config_count: usize) -> Vec<u8> {
+pub(crate) fn detail(created: Option<(&str, &Namespace)>, config_count: usize) -> Vec<u8> {
     let (shown, description) = match created {
         None => (NamespaceJson::public("Public"), Some("Public Namespace")),
         Some((id, namespace)) => (NamespaceJson::created(id, namespace), namespace.description.as_deref()),
@@ -86,7 +84,7 @@ pub(crate) fn since_2x<'a, C: Fn(&str) -> usize>(
     }
 }
 
-/// Like [`list_counted`], in the form of Nacos 2.x or 3.x.
+/// Like [`list`], in the form of Nacos 2.x or 3.x.
 pub(crate) fn list_since_2x<'a>(
     api: Api,
     created: impl Iterator<Item = (&'a str, &'a Namespace)>,
@@ -105,17 +103,17 @@ mod tests {
         let dev = Namespace { name: "Dev \"x\"".into(), description: None, created: 1 };
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         assert_eq!(
-            text(list([("dev", &dev)])),
+            text(list([("dev", &dev)], |_| 0)),
             "[{\"namespace\":\"\",\"namespaceShowName\":\"public\",\"quota\":200,\"configCount\":0,\"type\":0},\
              {\"namespace\":\"dev\",\"namespaceShowName\":\"Dev \\\"x\\\"\",\"quota\":200,\"configCount\":0,\"type\":2}]"
         );
         assert_eq!(
-            text(detail(Some(("dev", &dev)))),
+            text(detail(Some(("dev", &dev)), 0)),
             "{\"namespace\":\"dev\",\"namespaceShowName\":\"Dev \\\"x\\\"\",\"quota\":200,\"configCount\":0,\"type\":2,\
              \"namespaceDesc\":null}"
         );
         assert_eq!(
-            text(detail(None)),
+            text(detail(None, 0)),
             "{\"namespace\":\"\",\"namespaceShowName\":\"Public\",\"quota\":200,\"configCount\":0,\"type\":0,\
              \"namespaceDesc\":\"Public Namespace\"}"
         );

@@ -4,8 +4,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::json::{self, Array};
-#[doc(hidden)]
-pub use crate::compat::wire::subscribers;
 
 /// Returns the first part of the datagram that tells a subscriber about a changed service. `list` is the [list of
 /// instances](super::list) as JSON. Only the number of the datagram and a closing brace are missing.
@@ -52,7 +50,7 @@ pub struct Subscriber {
 /// Returns one page of the subscribers in a namespace as JSON (`spec/service-api.md` 2.7). `count` is the number of
 /// subscribers on all pages. The page names the members whose subscribers are unknown, if there are any. Nacos 2 also
 /// shows the port and the clusters of a subscriber, of which the clusters are always empty here.
-pub(crate) fn subscribers_without(
+pub(crate) fn subscribers(
     missing_members: &[&str],
     namespace: &str,
     page: &[Subscriber],
@@ -159,13 +157,13 @@ mod tests {
             service: "DEFAULT_GROUP@@a".into(),
         };
         assert_eq!(
-            json_text(subscribers("public", &[one], 7)),
+            json_text(subscribers(&[], "public", &[one], 7, false)),
             concat!(
                 r#"{"subscribers":[{"addrStr":"127.0.0.1:5555","agent":"Nacos-Java-Client:v1.4.8","app":"","#,
                 r#""ip":"127.0.0.1","namespaceId":"public","serviceName":"DEFAULT_GROUP@@a"}],"count":7}"#
             )
         );
-        assert_eq!(json_text(subscribers("x", &[], 0)), r#"{"subscribers":[],"count":0}"#);
+        assert_eq!(json_text(subscribers(&[], "x", &[], 0, false)), r#"{"subscribers":[],"count":0}"#);
     }
 
     #[test]

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::json;
-#[doc(hidden)]
-pub use crate::compat::wire::write_target as write;
 use crate::model::address::{canonical, needs_zone, with_port};
 use crate::model::{Metadata, ServiceKey};
 
@@ -33,16 +31,11 @@ pub(crate) fn write_of(
         ("__meta_serviceName", service.plain_name()),
         (CLUSTER, cluster),
     ];
-    write_labelled(&names, address, metadata, out);
+    write(&names, address, metadata, out);
 }
 
 /// Appends the JSON object of an instance to `out`. `names` and its metadata become labels.
-pub(crate) fn write_labelled(
-    names: &[(&str, &str)],
-    (ip, port): (&str, i32),
-    metadata: Option<&Metadata>,
-    out: &mut Vec<u8>,
-) {
+pub(crate) fn write(names: &[(&str, &str)], (ip, port): (&str, i32), metadata: Option<&Metadata>, out: &mut Vec<u8>) {
     let pairs = metadata.into_iter().flat_map(Metadata::iter).filter(|(key, _)| !key.is_empty());
     let labels = pairs.chain(names.iter().copied()).map(|(key, value)| (label(key), value)).collect();
     let address = if needs_zone(ip) { with_port(ip, port) } else { with_port(&canonical(ip), port) };

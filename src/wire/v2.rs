@@ -11,8 +11,6 @@ use super::instance::Host;
 use super::json::{self, Array};
 use super::metadata::MetadataJson;
 use super::selector::NewerSelectorJson;
-#[doc(hidden)]
-pub use crate::compat::wire::service;
 use crate::model::{ClusterSettings, DEFAULT_BEAT_INTERVAL_MS, Metadata, ServiceKey, ServiceSettings};
 
 /// The API that an answer is for. Both have the same content, but some fields have other names.

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use nacre::config::{self, Config, Flags};
+use nacre::internals::settings::{self, Config, Flags};
 
 use super::*;
 
@@ -373,9 +373,9 @@ fn settings_and_passwords_are_the_same_however_they_were_saved() {
         }
     }
     for bytes in as_saved("one 密码\n") {
-        assert_eq!(config::read_password(bytes.as_slice()).unwrap(), "one 密码");
+        assert_eq!(settings::read_password(bytes.as_slice()).unwrap(), "one 密码");
     }
-    assert!(config::read_password(&b"\xc3\xdc\xc2\xeb"[..]).unwrap_err().message().contains("not UTF-8"));
+    assert!(settings::read_password(&b"\xc3\xdc\xc2\xeb"[..]).unwrap_err().message().contains("not UTF-8"));
     fs::write(home.path().join("conf/application.properties"), b"db.password=\xc3\xdc\nserver.port=7").unwrap();
     assert_eq!(load_from(&home, &[]).unwrap().port, 7);
 }

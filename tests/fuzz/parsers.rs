@@ -5,10 +5,10 @@ use std::fs;
 
 use hyper::Method;
 use hyper::header::HeaderValue;
-use nacre::grpc::payload::Payload;
-use nacre::http::params::Params;
-use nacre::store::tools::{self, Job};
-use nacre::wire;
+use nacre::internals::grpc::Payload;
+use nacre::internals::http::Params;
+use nacre::internals::store::{self, Job};
+use nacre::internals::wire;
 use prost::Message;
 
 pub(crate) struct Parser {
@@ -20,7 +20,7 @@ pub(crate) struct Parser {
 }
 
 pub(crate) static PARSERS: [Parser; 6] = [
-    Parser { name: "payloads", accepts: nacre::grpc::names_a_service, examples: payloads },
+    Parser { name: "payloads", accepts: nacre::internals::grpc::names_a_service, examples: payloads },
     Parser { name: "parameters", accepts: parameters, examples: || REQUESTS.map(Vec::from).into() },
     Parser { name: "json", accepts: json, examples: || OBJECTS.map(Vec::from).into() },
     Parser { name: "records", accepts: record, examples: records },
@@ -75,15 +75,15 @@ fn parameters(input: &[u8]) -> bool {
 fn json(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let results = [
-        wire::beat::parse(&text).is_ok(),
-        wire::metadata::parse(&text).is_ok(),
-        wire::selector::parse(&text).is_ok(),
-        wire::filter::parse(&text).is_ok(),
-        wire::checker::parse(&text).is_ok(),
-        wire::switches::parse("batch", &text).is_ok(),
-        wire::datum::parse(input).is_ok(),
-        wire::distro::parse_checksums(input).is_ok(),
-        wire::statuses::parse(input).is_ok(),
+        wire::parse_beat(&text).is_ok(),
+        wire::parse_metadata(&text).is_ok(),
+        wire::parse_selector(&text).is_ok(),
+        wire::parse_filter(&text).is_ok(),
+        wire::parse_checker(&text).is_ok(),
+        wire::parse_switches("batch", &text).is_ok(),
+        wire::parse_datum(input).is_ok(),
+        wire::parse_checksums(input).is_ok(),
+        wire::parse_statuses(input).is_ok(),
     ];
     results.contains(&true)
 }
@@ -106,7 +106,7 @@ fn record(input: &[u8]) -> bool {
     fs::create_dir(dir.path().join("store-000001")).expect("a folder");
     fs::write(dir.path().join("store-000001/db"), bytes).expect("a file");
     let job = Job { dir: dir.path().into(), progress: &|_, _, _| {} };
-    tools::export(&job, Some(&dir.path().join("backup")), true).is_ok()
+    store::export(&job, Some(&dir.path().join("backup")), true).is_ok()
 }
 
 /// The input is tried as a whole backup, and as the rows of one. What was imported must be readable afterwards.
@@ -120,8 +120,8 @@ fn backup(input: &[u8]) -> bool {
     let (job, file) = (Job { dir: dir.path().join("data"), progress: &|_, _, _| {} }, dir.path().join("backup"));
     let is_imported = [input, &bytes].iter().any(|content| {
         fs::write(&file, content).expect("a file");
-        tools::import(&job, Some(&file), false).is_ok()
+        store::import(&job, Some(&file), false).is_ok()
     });
-    assert!(!is_imported || tools::verify(&job).is_ok_and(|verdict| verdict.is_sound()));
+    assert!(!is_imported || store::verify(&job).is_ok_and(|verdict| verdict.is_sound()));
     is_imported
 }

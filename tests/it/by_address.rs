@@ -169,7 +169,7 @@ impl Trial {
 #[test]
 fn the_table_has_every_route_that_names_an_instance() {
     let trials = trials();
-    for route in nacre::http::routes::ROUTES.iter() {
+    for route in nacre::internals::http::ROUTES.iter() {
         let is_about_one = ["/ns/instance", "/ns/health", "Beat"].iter().any(|part| route.path.contains(part))
             && !["/list", "/statuses", "/server", "/checkers"].iter().any(|end| route.path.ends_with(end));
         let is_tried = trials.iter().any(|trial| route.path == trial.path && route.method == trial.method);

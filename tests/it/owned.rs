@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use nacre::tools::bench::server::command;
+use nacre::internals::measure::command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

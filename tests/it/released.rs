@@ -7,8 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use nacre::config::{Config, DataFlags, Flags, LogFileSettings};
-use nacre::http::routes::ROUTES;
+use nacre::internals::http::ROUTES;
 
 use crate::abilities::lacks_proc;
 use crate::cluster::trio::{Trio, owned_by};
@@ -52,7 +51,7 @@ fn released_properties_are_read_or_reported_as_having_no_effect() {
     let home = tempfile::tempdir().expect("a folder");
     fs::create_dir(home.path().join("conf")).expect("a folder for the configuration");
     let gone = missing("property", |name| {
-        if nacre::config::keys().any(|key| key.name == name) {
+        if nacre::internals::settings::keys().any(|key| key.name == name) {
             return true;
         }
         fs::write(home.path().join("conf/application.properties"), format!("{name}=1000")).expect("a file");
@@ -110,15 +109,4 @@ fn store_commands_take_a_scratch_folder_and_refuse_an_unusable_one() {
         let said = run(&home, &format!("nacre store verify data --scratch {unusable}")).is(1, &[]).err;
         assert!(said.starts_with(&format!("nacre: --scratch {unusable}: must be")), "{said}");
     }
-}
-
-#[test]
-#[expect(deprecated, reason = "the earlier names are what is tested")]
-fn renamed_rust_items_keep_their_earlier_names() {
-    let home = tempfile::tempdir().expect("a folder");
-    let config = Config::load(&Flags { home: Some(home.path().into()), ..Flags::default() }, []).expect("defaults");
-    assert_eq!(nacre::node::log_directives(&config), config.log.filter);
-    let limits = nacre::telemetry::Keep { file_bytes: 1, days: None, total_bytes: 2 };
-    let _: LogFileSettings = nacre::telemetry::FileSettings { dir: config.home, limits, access: None };
-    let _: DataFlags = nacre::config::Place::default();
 }

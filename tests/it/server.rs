@@ -13,7 +13,7 @@ use std::process::{Child, Command, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nacre::tools::bench::server::command;
+use nacre::internals::measure::command;
 use serde_json::Value;
 use tempfile::TempDir;
 

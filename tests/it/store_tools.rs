@@ -120,13 +120,13 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
 fn the_raft_folder_of_a_former_nacos_is_no_raft_log() {
     let mut server = Server::stopped(&[], |home| {
         for name in ["log/CURRENT", "meta-data/raft_meta", "snapshot/snapshot_12/__raft_snapshot_meta"] {
-            let file = home.join("data").join(nacre::consensus::FOLDER).join(name);
+            let file = home.join("data").join(nacre::internals::consensus::FOLDER).join(name);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(file, "of Nacos").unwrap();
         }
     });
     let data = path(&server, "data");
-    let of_nacos = Path::new(&data).join(nacre::consensus::FOLDER);
+    let of_nacos = Path::new(&data).join(nacre::internals::consensus::FOLDER);
     server.restart();
     server.publish("a", "saved");
     said(&["verify", &data]);

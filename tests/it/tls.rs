@@ -78,7 +78,7 @@ async fn connect_offering(
 ) -> std::io::Result<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).expect("a certificate");
-    let provider = Arc::new(nacre::config::TlsSettings::provider());
+    let provider = Arc::new(nacre::internals::settings::TlsSettings::provider());
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let mut config = config.expect("versions of TLS").with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = protocols.iter().map(|&protocol| protocol.into()).collect();

@@ -5,14 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use nacre::model::command::{Address, Command, MetadataChange, Patch, Scope};
-use nacre::model::fact::Version;
-use nacre::model::settings::SettingKey;
-use nacre::model::subscription::SubscriptionKey;
-use nacre::model::{
-    ClusterKey, ClusterSettings, HealthChecker, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings,
+use nacre::internals::model::{
+    Address, ClusterKey, ClusterSettings, Command, HealthChecker, Instance, InstanceKey, Metadata, MetadataChange,
+    Patch, Row, Scope, ServiceKey, ServiceSettings, SettingKey, SubscriptionKey, Version,
 };
-use nacre::registry::Registry;
+use nacre::internals::registry::Registry;
 
 /// Larger metadata can't be stored. Random metadata are either much smaller or much larger than this limit.
 const MAX_METADATA_BYTES: usize = 64 * 1024;
@@ -436,6 +433,6 @@ impl Service {
     }
 }
 
-fn settings_of(service: &nacre::registry::Service, cluster: &str) -> Option<ClusterSettings> {
+fn settings_of(service: &nacre::internals::registry::Service, cluster: &str) -> Option<ClusterSettings> {
     service.cluster(cluster).expect("a listed cluster is found").settings.map(|settings| (*settings).clone())
 }

@@ -1,11 +1,9 @@
 //! Generates the random steps. There are only a few different names, so that many commands concern the same service or
 //! instance.
 
-use nacre::model::command::{Address, Command, MetadataChange, Patch, Scope};
-use nacre::model::lifetime::Lifetime;
-use nacre::model::{
-    ClusterKey, ClusterSettings, HealthChecker, Instance, InstanceKey, Metadata, Row, Selector, ServiceKey,
-    ServiceSettings,
+use nacre::internals::model::{
+    Address, ClusterKey, ClusterSettings, Command, HealthChecker, Instance, InstanceKey, Lifetime, Metadata,
+    MetadataChange, Patch, Row, Scope, Selector, ServiceKey, ServiceSettings,
 };
 use proptest::collection::vec;
 use proptest::option;

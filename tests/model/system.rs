@@ -7,12 +7,12 @@ use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 use std::{fs, io};
 
-use nacre::commit::{self, Commit, Listener, Started};
-use nacre::error::Result;
-use nacre::model::clock::AwakeClock;
-use nacre::model::command::{Command, Outcome};
-use nacre::registry::Registry;
-use nacre::store::{Durability, Options, RestoreReport};
+use nacre::Durability;
+use nacre::internals::commit::{self, Commit, Listener, Started};
+use nacre::internals::error::Result;
+use nacre::internals::model::{AwakeClock, Command, Outcome};
+use nacre::internals::registry::Registry;
+use nacre::internals::store::{Options, RestoreReport};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -74,7 +74,7 @@ impl Gate {
 struct Node {
     registry: Arc<Registry>,
     commit: Commit,
-    committer: JoinHandle<nacre::error::Result<()>>,
+    committer: JoinHandle<nacre::internals::error::Result<()>>,
 }
 
 impl Node {

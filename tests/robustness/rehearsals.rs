@@ -15,7 +15,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use fastrand::Rng;
-use nacre::tools::bench::server::command;
+use nacre::internals::measure::command;
 use tempfile::TempDir;
 
 use crate::history::{Complaint, Origin, Outcome, Rehearsal, Span};

@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
-use nacre::model::Instance;
-use nacre::model::command::Command;
-use nacre::registry::Registry;
+use nacre::internals::model::{Command, Instance};
+use nacre::internals::registry::Registry;
 
 use crate::faults::Scenario;
 

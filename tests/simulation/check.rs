@@ -1,8 +1,7 @@
 //! Plays a schedule of faults, and checks the rules of section 10 in `spec/replication.md` all the time.
 
-use nacre::cluster::message::{Request, Sync};
-use nacre::model::InstanceKey;
-use nacre::model::command::Facts;
+use nacre::internals::cluster::{Request, Sync};
+use nacre::internals::model::{Facts, InstanceKey};
 
 use crate::client::{Client, Goal, version_of};
 use crate::faults::{Fault, Scenario, Schedule};

@@ -1,7 +1,7 @@
 //! Simulated clients. Each of them registers one instance and sends beats for it. It uses one node until that node
 //! fails.
 
-use nacre::model::{Instance, InstanceKey, Metadata, ServiceKey};
+use nacre::internals::model::{Instance, InstanceKey, Metadata, ServiceKey};
 
 /// The interval between two beats, in milliseconds.
 pub(crate) const BEAT_MS: u64 = 5_000;

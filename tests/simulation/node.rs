@@ -3,20 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use nacre::cluster::core::{Core, Settings};
-use nacre::cluster::members::Members;
-use nacre::cluster::message::Answer;
-use nacre::cluster::ownership::{Owner, hash};
-use nacre::commit::direct;
-use nacre::error::Result;
-use nacre::health::expiry::{Expirations, Expiry};
-use nacre::model::age::Vigil;
-use nacre::model::clock::{AWAKE_START_MS, AwakeClock, ClusterClock, Now};
-use nacre::model::command::{Cause, Command, Facts, Outcome};
-use nacre::model::fact::{Fact, Stamp};
-use nacre::model::member::{Extend, Member};
-use nacre::model::{Instance, InstanceKey, Row, ServiceKey};
-use nacre::registry::{Change, Registry};
+use nacre::internals::cluster::{Answer, Core, Members, Owner, Settings, hash};
+use nacre::internals::commit::direct;
+use nacre::internals::error::Result;
+use nacre::internals::health::{Expirations, Expiry};
+use nacre::internals::model::{
+    AWAKE_START_MS, AwakeClock, Cause, ClusterClock, Command, Extend, Fact, Facts, Instance, InstanceKey, Member, Now,
+    Outcome, Row, ServiceKey, Stamp, Vigil,
+};
+use nacre::internals::registry::{Change, Registry};
 
 use crate::broken_rule::{self, BrokenRule};
 

@@ -1,11 +1,8 @@
 //! Requests from clients. As in the HTTP server of nacre, a node handles a request itself or forwards it to the owner
 //! of the service.
 
-use nacre::cluster::message::Failure;
-use nacre::cluster::ownership::Owner;
-use nacre::model::InstanceKey;
-use nacre::model::command::{Command, Facts};
-use nacre::model::fact::Stamp;
+use nacre::internals::cluster::{Failure, Owner};
+use nacre::internals::model::{Command, Facts, InstanceKey, Stamp};
 
 use crate::broken_rule::BrokenRule;
 use crate::client::{self, BEAT_MS, Client, Goal, Op, PATIENCE_MS, PAUSE_MS, Reply};

@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 
 use fastrand::Rng;
-use nacre::cluster::core::Action;
-use nacre::cluster::message::{Answer, Failure, Request, Share, Sync};
-use nacre::model::command::{Command, Facts};
+use nacre::internals::cluster::{Action, Answer, Failure, Request, Share, Sync};
+use nacre::internals::model::{Command, Facts};
 
 use crate::broken_rule::BrokenRule;
 use crate::client::{Client, Goal, Op, Reply};

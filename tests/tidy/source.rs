@@ -310,15 +310,11 @@ impl Walk<'_> {
     fn import(&mut self, tokens: &[TokenTree], start: usize, test: bool) -> usize {
         let end = (start..tokens.len()).find(|&i| is_punct(tokens.get(i), ';')).unwrap_or(tokens.len());
         let mut found = Vec::new();
-        let attribute = start.checked_sub(3).map(|at| tokens[at].to_string().replace(' ', ""));
-        let is_released_path = attribute.as_deref() == Some("[doc(hidden)]");
         use_tree(&tokens[start..end], &[], &mut found);
         for (parts, token) in found {
             let idents = parts.iter().map(|part| self.at(part.clone(), &token, test)).collect::<Vec<_>>();
             self.source.idents.extend(idents);
-            if !is_released_path {
-                self.found(parts, &token, test);
-            }
+            self.found(parts, &token, test);
         }
         end - 1
     }

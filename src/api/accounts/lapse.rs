@@ -8,8 +8,9 @@ use std::io::Write as _;
 
 use crate::api::App;
 use crate::auth::{ALL_AREAS, Area};
+use crate::model::Durability;
+use crate::settings::Config;
 use crate::settings::auth::{ADMIN_KEY, CONSOLE_KEY, ENABLED_KEY};
-use crate::settings::{Config, Durability};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS};
 

@@ -176,7 +176,7 @@ impl Connected {
             let outcome = outcome.await;
             let (replaced, stamp) = {
                 let (mut keeper, app) = (connected.keeper.lock(), &connected.app);
-                (keeper.settle_replaced(&pending, outcome.is_ok(), app.clock.now_ms()), app.commit.time().stamp())
+                (keeper.settle(&pending, outcome.is_ok(), app.clock.now_ms()), app.commit.time().stamp())
             };
             drop(memory);
             outcome?;

@@ -267,7 +267,7 @@ impl Keeper {
     }
 
     /// Begins to replace all instances that a connection has registered for a service by `instances`, which come from
-    /// [`by_address`]. `enqueue` gets the command. If it succeeds, call [`settle_replaced`](Self::settle_replaced) with
+    /// [`by_address`]. `enqueue` gets the command. If it succeeds, call [`settle`](Self::settle) with
     /// its outcome. Returns `None` if the connection has ended.
     pub fn register<T>(
         &mut self,
@@ -300,7 +300,7 @@ impl Keeper {
     }
 
     /// Records the outcome of a registration. Returns the replaced instances that no connection of this node holds.
-    pub(crate) fn settle_replaced(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Vec<InstanceKey> {
+    pub fn settle(&mut self, pending: &Pending, has_succeeded: bool, now_ms: u64) -> Vec<InstanceKey> {
         let Pending { connection, ref service, number } = *pending;
         let ticket = (connection, service.clone(), number);
         if !has_succeeded {

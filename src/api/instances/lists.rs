@@ -10,8 +10,6 @@ use bytes::Bytes;
 use super::meant::{Choice, Place, Search, key_at, listed, meant};
 use crate::api::misses::Asker;
 use crate::api::{Admitted, App};
-#[doc(hidden)]
-pub use crate::compat::api::service_info;
 use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::push;

@@ -23,7 +23,7 @@ impl Start<'_> {
         }
         let instances = rows.len();
         rows.extend(self.registry.subscriptions().all().into_iter().map(|(key, _)| Row::Subscription(key, None)));
-        if let Err(error) = self.store.try_append(&rows).map_err(StoreError::into_error) {
+        if let Err(error) = self.store.append(&rows).map_err(StoreError::into_error) {
             return Err(Error::Setup(format!("--forget-instances: {}", failure.unwrap_or(error.into()))));
         }
         apply_rows(self.registry, &rows, self.now_ms);

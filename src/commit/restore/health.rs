@@ -21,10 +21,10 @@ use std::time::Instant;
 use foldhash::HashMap;
 
 use super::Start;
+use crate::model::Durability;
 use crate::model::command::Presumption;
 use crate::model::{Instance, Row};
 use crate::registry::{Lookup, Registry, Service, Slot};
-use crate::store::Durability;
 use crate::store::datadir::DataDir;
 
 /// The health of a restored ephemeral instance until its client is heard.

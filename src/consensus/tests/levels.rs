@@ -54,7 +54,7 @@ fn a_follower_stores_no_command_that_it_cannot_decode() {
 
 #[test]
 fn later_data_in_the_raft_log_stop_the_start() {
-    let assert_stops = |write: &dyn Fn(&mut RaftLog) -> Result<(), String>| {
+    let assert_stops = |write: &dyn Fn(&mut RaftLog) -> Result<(), crate::store::StoreError>| {
         let dir = tempfile::tempdir().unwrap();
         write(&mut RaftLog::open(&dir.path().join(FOLDER), Durability::Synced, 0).unwrap()).unwrap();
         assert!(check_format(dir.path()).unwrap_err().message().contains("use a later nacre"));

@@ -62,7 +62,8 @@ impl Transport for Wire {
         Box::pin(async move {
             wires.cross(&from, &to, body.len()).await;
             let node = wires.nodes.lock().get(&to).cloned().ok_or(Failure::Refused)?;
-            let answer = node.handle_message(&body).await.map_err(|error| Failure::Status(400, error.to_string()))?;
+            let answer =
+                node.handle_message(&body, || false).await.map_err(|error| Failure::Status(400, error.to_string()))?;
             wires.cross(&to, &from, answer.len()).await;
             Ok(answer)
         })
@@ -224,7 +225,7 @@ impl World {
             let options = Options { dir: dir.join(FOLDER), durability: Durability::Synced, ..options };
             let apply = Arc::new(Committer(commit.clone()));
             disk.registry = registry.clone();
-            group = Consensus::start(options, apply, registry, members.clone(), wire).await.unwrap();
+            group = Consensus::start(Arc::default(), options, apply, registry, members.clone(), wire).await.unwrap();
             committer = Some((commit, thread));
         } else if !members.is_alone() || !Log::is_blank(disk.raft_log.as_ref().unwrap().content()).unwrap() {
             let (raft_log, apply, registry) = (disk.raft_log.take().unwrap(), Arc::new(direct), disk.registry.clone());

@@ -12,7 +12,7 @@ use crate::console::chart::{Window, scale_end, tall};
 use crate::console::view::View;
 use crate::console::widgets::{Severity, badge, decimal, duration, number, size, status};
 use crate::console::words::{Words, fill};
-use crate::settings::Durability;
+use crate::model::Durability;
 use crate::telemetry::history::{Point, Span, sync_time, sync_times};
 
 pub(super) fn draw(view: &View) -> Markup {

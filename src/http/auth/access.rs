@@ -2,8 +2,7 @@
 
 use hyper::Method;
 
-#[doc(hidden)]
-pub use crate::auth::access::*;
+use crate::auth::access::{Access, Action, Names, Target};
 use crate::http::call::{group, grouped_dom, grouped_name, namespace};
 use crate::http::params::Params;
 use crate::wire::number::switch_word;

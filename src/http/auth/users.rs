@@ -7,8 +7,6 @@ use serde::Serialize;
 
 use super::forms;
 use crate::api::accounts;
-#[doc(hidden)]
-pub use crate::api::accounts::MAX_NAME_CHARS;
 use crate::api::admit::Denial;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};

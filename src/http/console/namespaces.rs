@@ -35,11 +35,11 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
             Step::json(json::to_vec(&namespace::since_2x(Api::V2, label.as_ref().map(|label| (id, label)), count)))
         }
         (true, false) => match call.present("namespaceId")? {
-            "" => Step::json(namespace::detail_counted(None, count(""))),
+            "" => Step::json(namespace::detail(None, count(""))),
             id => {
                 let unknown = || Error::Refused(format!("namespace {id} not found"));
                 let label = namespaces::find(call.app, id).ok_or_else(unknown)?;
-                Step::json(namespace::detail_counted(Some((id, &label)), count(id)))
+                Step::json(namespace::detail(Some((id, &label)), count(id)))
             }
         },
         (false, true) => {
@@ -52,7 +52,7 @@ pub fn show(call: &Call<'_>) -> Result<Step> {
             let list = if is_like_2 {
                 namespace::list_since_2x(Api::V2, created, count)
             } else {
-                namespace::list_counted(created, count)
+                namespace::list(created, count)
             };
             Step::json(wrapped::success(&list))
         }

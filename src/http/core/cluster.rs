@@ -3,10 +3,8 @@
 
 use tokio::sync::oneshot;
 
-#[doc(hidden)]
-pub use crate::api::SwitchLookup;
-use crate::api::members;
 use crate::api::settled::unsettled;
+use crate::api::{SwitchLookup, members};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::console::NACOS_VERSION;

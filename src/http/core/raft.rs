@@ -17,7 +17,7 @@ pub fn ask(call: &Call<'_>) -> Result<Step> {
     let body = Bytes::copy_from_slice(call.body);
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
     let is_old = move || age::is_old(&app, &admitted);
-    Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_aging(&body, is_old).await?))) })))
+    Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_message(&body, is_old).await?))) })))
 }
 
 /// Answers any Raft message of a former member with the state of the group, in place of a refusal. That node can't

@@ -67,7 +67,7 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_stands_alone_takes_none_and_believes_no_time() {
         let world = World::of_one();
-        let future = ClusterTime::new(1, u64::MAX, 0);
+        let future = ClusterTime::new(1, u64::MAX);
         let letter = encoding::encode(&future, &Sync::Change(Facts::default())).unwrap();
         let client = world.serve(LOCALHOST).await;
         client.send_body(PATH, &letter).await.assert_has(500, "stands alone");

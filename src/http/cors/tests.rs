@@ -1,5 +1,6 @@
 use super::*;
-use crate::http::routes::{ROUTES, Route};
+use crate::console::routes::ROUTES;
+use crate::http::routes::Route;
 use crate::http::world::{BROWSER, World};
 
 fn asked(origins: &[&str], origin: &'static str) -> Option<(u16, HeaderMap)> {

@@ -1,10 +1,10 @@
 mod facts;
 
 use super::*;
+use crate::auth::Options;
 use crate::cluster::members::Members;
 use crate::cluster::ownership::Owner;
 use crate::cluster::peer::fake::{Does, Fake, answer, nobody};
-use crate::http::auth::Options;
 use crate::http::world::{self, Client, Heard, LOCALHOST};
 use crate::model::member::{Member, State};
 use crate::model::settings::Switches;

@@ -25,17 +25,13 @@ use crate::http::change::ok;
 use crate::http::reply::Reply;
 use crate::http::routes::Executor;
 use crate::model::command::Patch;
+use crate::model::weight::bounded_weight;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_NAMESPACE, Instance, InstanceKey, ServiceKey};
 use crate::net::conn::Conn;
 use crate::push::list::host;
 use crate::wire::beat::{self as beats, Beat};
 use crate::wire::instance as shape;
 use crate::wire::{metadata as texts, statuses as status_shape};
-#[doc(hidden)]
-pub use crate::{
-    api::instances::{check_room, check_weight, lists::service_info},
-    model::weight::bounded_weight,
-};
 
 /// Returns the key of the instance that a request names: its service, cluster, IP address and port, and whether it is
 /// ephemeral.
@@ -219,7 +215,7 @@ pub fn beat_of<'c>(
         (None, None) => {
             call.app.traffic.note_unknown_beat();
             let light_enabled = (call.route.is_wrapped || call.is_like_2()).then_some(call.switches.light_beat_enabled);
-            Step::json(beats::unknown_answer_with(usual_interval_ms(call), light_enabled))
+            Step::json(beats::unknown_answer(usual_interval_ms(call), light_enabled))
         }
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn console_api(others: &[Route]) -> Vec<Route> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::routes::ROUTES;
+    use crate::console::routes::ROUTES;
 
     #[test]
     fn every_row_has_its_twins() {

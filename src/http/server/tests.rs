@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::*;
 use crate::http::body::{self, BodyError};
 use crate::http::world::{self, LOCALHOST};
+use crate::net::server::Stats;
 use crate::net::server::{PLACE_WAIT, is_of_one_connection};
 
 /// The time limits are short, so that the tests are fast. They are still long enough that a busy machine doesn't exceed
@@ -120,7 +121,7 @@ async fn until(stream: &mut TcpStream, end: &str) -> String {
 async fn start(limits: Limits) -> Running {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let server = Server::new(limits);
+    let server = Server::alone(limits);
     let (stop, stopped) = oneshot::channel();
     let (go, waiting) = (Arc::new(Notify::new()), Arc::new(AtomicBool::new(false)));
     let service = {

@@ -239,7 +239,7 @@ mod tests {
     #[test]
     fn instances_are_found_by_service_and_address() {
         let fleet = Fleet::new(3, 7, "a b\"", ("public", "G:1"), None);
-        let (_, request) = fleet.grpc_request(RequestKind::Register, 4);
+        let request: serde_json::Value = serde_json::from_str(&fleet.grpc_text(RequestKind::Register, 4).1).unwrap();
         assert_eq!([&request["serviceName"], &request["instance"]["ip"]], ["a b\"-00001", "10.0.0.4"]);
         assert_eq!(fleet.instances_of(1).collect::<Vec<_>>(), [1, 4]);
         assert_eq!(fleet.instance_at(1, "10.0.0.4", 8080), Some(4));

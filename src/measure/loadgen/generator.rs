@@ -4,7 +4,6 @@
 //! server acknowledged. Then [`lists::verify`](super::lists::verify) can check whether the instance lists of the server
 //! contain these changes.
 
-#[doc(hidden)]
 pub mod engine;
 mod link;
 mod schedule;

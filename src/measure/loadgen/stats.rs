@@ -211,7 +211,6 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
     }
 
     /// Fails if any request of the load `name` has failed, because that would distort a benchmark.
-    #[doc(hidden)]
     pub fn faultless(self, name: &str) -> Result<Self> {
         let Some(FaultCountOf { fault, example, .. }) = self.faults.first() else { return Ok(self) };
         Err(Error::Unavailable(format!("{name} failed: {fault} {example}")))

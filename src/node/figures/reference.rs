@@ -19,13 +19,13 @@ use crate::backup;
 use crate::cluster::message::Failure;
 use crate::consensus::{Options, Transport};
 use crate::http::world::World;
+use crate::model::Durability;
 use crate::model::command::Command;
 use crate::model::restart::{Restart, RestoreReport};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::net::server::Limits;
 use crate::settings::generated::{cell, check_guide, code_list, table_head, with_part};
 use crate::settings::{self, Flags};
-use crate::store::Durability;
 use crate::telemetry::process::ProcessUsage;
 
 /// What the page of metrics says about one of them.
@@ -56,7 +56,9 @@ async fn member(world: &World) -> NodeMetrics {
     let console = Console::with_state(restart, app.console.events.clone(), app.console.store.clone(), state.clone());
     let options = Options { durability: Durability::Off, ..Options::new("") };
     let (apply, network) = (Arc::new(app.commit.clone()), Arc::new(Unplugged));
-    let group = Consensus::start(options, apply, app.registry.clone(), app.members.clone(), network).await.unwrap();
+    let group = Consensus::start(Arc::default(), options, apply, app.registry.clone(), app.members.clone(), network)
+        .await
+        .unwrap();
     NodeMetrics {
         registry: app.registry.clone(),
         commit: app.commit.clone(),
@@ -65,8 +67,8 @@ async fn member(world: &World) -> NodeMetrics {
         health: Arc::default(),
         push: app.push.clone(),
         traffic: app.traffic.clone(),
-        server: Server::new(Limits::default()),
-        grpc_server: Server::new(Limits::default()),
+        server: Server::alone(Limits::default()),
+        grpc_server: Server::alone(Limits::default()),
         clock: app.clock.clone(),
         process: ProcessMeter::start(),
         settings: Settings::of(&config),

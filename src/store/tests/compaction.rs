@@ -48,7 +48,7 @@ fn a_compaction_can_be_killed_at_any_moment_while_rows_change() {
                 instance("0", step, 1.0),
             ];
             write(store, content, &batch);
-            assert!(after_kill(dir.path()) == (content.clone(), None), "{durability}, step {step}");
+            assert!(after_kill(dir.path()) == (content.clone(), None), "{durability:?}, step {step}");
         });
         assert!(step > 2);
         conclude(&mut store, NOW_MS);

@@ -106,7 +106,7 @@ fn damage_is_reported_until_a_copy_has_been_written() {
         let (mut store, report) = Store::open(Options::new(dir.path()), NOW_MS, &mut take, &|_| {}).unwrap();
         assert!(!found.is_empty() && found.len() < content.len());
         assert!(store.start_generation(&mut found.values().cloned()).is_err());
-        assert!(matches!(store.append(&[instance("a", 1, 1.0)]), Err(Error::Storage(_))));
+        assert!(matches!(store.append(&[instance("a", 1, 1.0)]), Err(StoreError::Other(_))));
         reports.push(report.damage.unwrap());
     }
     assert_eq!(reports[0], reports[1]);

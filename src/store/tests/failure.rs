@@ -11,8 +11,8 @@ pub(super) const FAULTS: [(&str, Fail); 2] = [
     ("sync", |store| log_of(store).faults().sync.set(true)),
 ];
 
-fn is_storage(result: Result<()>) -> bool {
-    matches!(result, Err(Error::Storage(_)))
+fn is_storage(result: Result<(), StoreError>) -> bool {
+    matches!(result.map_err(StoreError::into_error), Err(Error::Storage(_)))
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn a_refused_write_never_comes_back_and_nothing_is_stored_until_the_store_is_men
         let (dir, mut store) = store_with(Durability::Synced, &[instance("a", 1, 1.0)]);
         fail(&store);
         let refused = Error::Storage(format!("{name} failed as asked"));
-        assert_eq!(store.append(&[instance("a", 2, 1.0)]).unwrap_err(), refused);
+        assert_eq!(store.append(&[instance("a", 2, 1.0)]).unwrap_err().into_error(), refused);
         assert!(is_storage(store.append(&[instance("a", 3, 1.0)])), "it does not try again");
         tick(&mut store, NOW_MS + 5_000);
         assert_eq!(count(&store.stats().failures), 1);
@@ -53,7 +53,7 @@ fn what_took_effect_meanwhile_is_stored_first() {
         let live = [instance("a", 2, 1.0), instance("b", 1, 1.0)];
         for _ in 0..2 {
             let error = store.start_generation(&mut live.iter().cloned()).unwrap_err();
-            assert_eq!(error, Error::Storage("refused as asked".into()));
+            assert_eq!(error.into_error(), Error::Storage("refused as asked".into()));
         }
         refuse_new(dir.path(), false);
         store.start_generation(&mut live.iter().cloned()).unwrap();
@@ -82,10 +82,10 @@ fn pending_rows_cost_no_sync_and_survive_a_kill_after_the_next_tick() {
         store.append_later(&[subscriber(7).removal()]).unwrap();
         tick(&mut store, NOW_MS + 100);
         let stats = store.stats();
-        assert_eq!((stats.syncs.spread().count(), stats.batches.spread().count()), (syncs, 2), "{durability}");
+        assert_eq!((stats.syncs.spread().count(), stats.batches.spread().count()), (syncs, 2), "{durability:?}");
         let mut expected = content_of(&[rows, vec![instance("a", 1, 1.0)]].concat());
         expected.remove(&subscriber(7).key());
-        assert_eq!(after_kill(dir.path()), (expected, None), "{durability}");
+        assert_eq!(after_kill(dir.path()), (expected, None), "{durability:?}");
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::store::datadir::layout::{RAFT_LOG, TOKEN_KEY};
+use crate::store::datadir::replace_file;
 use crate::store::raft_log::{self, RaftLog, RaftLogUpdate, Snapshot};
 
 /// Brings the files of the first folder into the second one.
@@ -61,11 +62,11 @@ fn nothing_changes_a_file_of_another_store() {
         arrive(other.path(), &data);
         let before = bytes_in(&data);
         let refusals = [
-            raft_log.write(vote(9)).unwrap_err(),
-            raft_log.rewrite().unwrap_err(),
+            raft_log.write(vote(9)).unwrap_err().to_string(),
+            raft_log.rewrite().unwrap_err().to_string(),
             draft.finish().unwrap_err().to_string(),
-            raft_log.save_snapshot(snapshot(9)).unwrap_err(),
-            raft_log.remove_snapshot().unwrap_err(),
+            raft_log.save_snapshot(snapshot(9)).unwrap_err().to_string(),
+            raft_log.snapshots().remove().unwrap_err().to_string(),
             raft_log::move_aside(&data.join(RAFT_LOG), "damaged", NOW_MS).unwrap_err().to_string(),
             replace_file(&data.join(TOKEN_KEY), |_| Ok(())).unwrap_err().to_string(),
             store.append(&ours).unwrap_err().to_string(),
@@ -146,7 +147,7 @@ fn lost_and_unrelated_files_are_no_other_store() {
         let _ = raft_log.rewrite();
         store.start_generation(&mut ours.iter().cloned()).unwrap();
         raft_log.rewrite().unwrap();
-        assert_eq!(raft_log.snapshot(), Ok(Some(snapshot(0))), "case {case}");
+        assert_eq!(raft_log.snapshot(), Some(snapshot(0)), "case {case}");
         assert_eq!(fs::read_to_string(data.join(TOKEN_KEY)).unwrap(), "1", "case {case}");
         drop((store, raft_log));
         assert_eq!(reopen(&data), (content_of(&ours), None), "case {case}");

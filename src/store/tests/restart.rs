@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use proptest::prelude::*;
 
 use super::*;
+use crate::store::options::INTERVAL_MS;
 
 #[test]
 fn every_form_of_row_comes_back() {
@@ -45,7 +46,7 @@ fn synced_and_written_survive_a_kill_and_interval_a_sync() {
         for row in &rows {
             store.append(std::slice::from_ref(row)).unwrap();
         }
-        assert_eq!(store.stats().syncs.spread().count(), syncs, "{durability}");
+        assert_eq!(store.stats().syncs.spread().count(), syncs, "{durability:?}");
         if durability == Durability::Interval {
             tick(&mut store, NOW_MS + INTERVAL_MS - 1);
             assert_eq!(store.stats().syncs.spread().count(), 0);
@@ -53,7 +54,7 @@ fn synced_and_written_survive_a_kill_and_interval_a_sync() {
             tick(&mut store, NOW_MS + 2 * INTERVAL_MS);
             assert_eq!(store.stats().syncs.spread().count(), 1, "nothing new, nothing to sync");
         }
-        assert_eq!(after_kill(dir.path()), (content_of(&rows), None), "{durability}");
+        assert_eq!(after_kill(dir.path()), (content_of(&rows), None), "{durability:?}");
         close(store);
     }
 }
@@ -68,15 +69,6 @@ fn off_touches_no_disk() {
     opened.store.rewrite(&mut every_form().into_iter()).unwrap();
     close(opened.store);
     assert!(!data.exists());
-}
-
-#[test]
-fn names_of_modes_are_read_and_printed() {
-    for name in ["synced", "written", "interval", "off"] {
-        assert_eq!(Durability::from_str(name).unwrap().to_string(), name);
-    }
-    let error = Durability::from_str("Synced").unwrap_err();
-    assert_eq!(error, Error::Setup("durability is synced, written, interval or off, not `Synced`".into()));
 }
 
 #[test]
@@ -124,8 +116,8 @@ fn an_oversize_row_is_refused_and_nothing_of_its_batch_is_stored() {
     assert_eq!(error, Error::Limit("a row of 65537 bytes is more than the 65536 that can be stored".into()));
     // `check_size` leaves out the version of an instance, which takes up to 19 bytes. `append` therefore accepts
     // slightly larger rows.
-    assert!(matches!(store.append(&[instance("a", 1, 1.0), sized(largest + 17)]), Err(Error::Limit(_))));
-    assert!(matches!(store.append(&[sized(10 * MAX_ROW_BYTES)]), Err(Error::Limit(_))));
+    assert!(matches!(store.append(&[instance("a", 1, 1.0), sized(largest + 17)]), Err(StoreError::TooLarge(_))));
+    assert!(matches!(store.append(&[sized(10 * MAX_ROW_BYTES)]), Err(StoreError::TooLarge(_))));
     assert!(matches!(check_size(&sized(10 * MAX_ROW_BYTES)), Err(Error::Limit(_))));
     store.append(&[sized(largest)]).unwrap();
     close(store);

@@ -15,7 +15,8 @@ use crate::model::{Row, format};
 use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
-use crate::store::{replace_file, token_key};
+use crate::store::datadir::replace_file;
+use crate::store::token_key;
 
 const MISSING_KEY: &str = "the export lacks the key of the tokens, so a restore locks running clients out";
 

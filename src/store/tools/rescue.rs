@@ -25,6 +25,7 @@ use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
 use super::{Bytes, Job, Owner};
 use crate::error::{Error, Result};
+use crate::model::Durability;
 use crate::os::clock::wall_now_ms;
 use crate::os::files::open_to_sync;
 use crate::os::rights::{self, WithMode};
@@ -35,7 +36,7 @@ use crate::store::datadir::lock::Lock;
 use crate::store::datadir::{Current, DataDir};
 use crate::store::raft_log::{self, RaftLog};
 use crate::store::wal::reader::Reader;
-use crate::store::{Durability, Options, Store, wal};
+use crate::store::{Options, Store, wal};
 
 /// The name of a copy begins with this text.
 const COPY: &str = "nacre-compact-";
@@ -169,7 +170,7 @@ fn write_raft_log(job: &Job<'_>, from: &Path, to: &Path) -> io::Result<()> {
     DataDir::at(to).create().map_err(io::Error::other)?;
     copy_log(job, &DataDir::at(from), &DataDir::at(to), &to.join(CURRENT))?;
     let mut raft_log = RaftLog::open(to, Durability::Synced, 0).map_err(io::Error::other)?;
-    raft_log.try_rewrite().map_err(io::Error::other)?;
+    raft_log.rewrite().map_err(io::Error::other)?;
     if *raft_log.content() == content { Ok(()) } else { Err(io::Error::other("the copy of the Raft log differs")) }
 }
 

@@ -154,11 +154,11 @@ impl Store {
 
     /// Performs one step of a compaction: copies the next rows from `rows` to a new file. `rows` are all valid rows of
     /// the node. Returns true when the last one has been copied. Another thread then verifies the copy, and a later
-    /// [`try_tick`](Self::try_tick) removes the older files.
+    /// [`tick`](Self::tick) removes the older files.
     ///
     /// # Errors
     /// After a failed write, the compaction is given up, and the older files remain in use.
-    pub(crate) fn try_compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool, StoreError> {
+    pub fn compact(&mut self, rows: &mut dyn Iterator<Item = Row>) -> Result<bool, StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(true) };
         disk.compact(rows, &self.stats).inspect_err(|_| {
             disk.compactor.interrupt();
@@ -166,7 +166,7 @@ impl Store {
         })
     }
 
-    /// Whether a compaction is under way, so that [`try_tick`](Self::try_tick) should be called more often.
+    /// Whether a compaction is under way, so that [`tick`](Self::tick) should be called more often.
     pub(crate) fn is_compacting(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| disk.compactor.phase.is_some())
     }

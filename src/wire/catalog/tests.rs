@@ -74,7 +74,7 @@ fn services_with_their_instances() {
     let instance = Instance { metadata: Some([("a", "b")].into_iter().collect()), ..Instance::default() };
     let mut out = Vec::new();
     let clusters = [("C", vec![host(&instance)]), ("D", vec![])];
-    write_with_instances(&ServiceKey::new("n", "G@@s1"), &Metadata::default(), clusters, &mut out);
+    write_with_instances(&ServiceKey::new("n", "G@@s1"), &Metadata::default(), clusters, false, &mut out);
     assert_eq!(
         text(out),
         concat!(

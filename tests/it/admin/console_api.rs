@@ -1,6 +1,6 @@
 //! Tests of `/v3/console`, the API that Nacos 3 has for its console. Like its scripts, they leave out the context path.
 
-use nacre::http::routes::ROUTES;
+use nacre::internals::http::ROUTES;
 
 use super::*;
 use crate::cluster::trio::owned_by;

@@ -1,11 +1,11 @@
 //! A second list of what each route requires, written from sections 4.3 and 4.4 of `spec/auth.md`. It must agree with
 //! the table of routes in the code, and a test fails for every route that is missing here.
 
-use nacre::http::auth::access::{
+use nacre::internals::auth::{
     ADMIN, Access, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ACCOUNTS, READ_ALL, READ_DOM,
     READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM, WRITE_SWITCHES,
 };
-use nacre::http::routes::{ROUTES, Route};
+use nacre::internals::http::{ROUTES, Route};
 
 /// Methods, paths and the required access. A `*` at the end stands for all paths below. The first matching entry
 /// counts.

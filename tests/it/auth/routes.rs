@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
-use nacre::http::auth::access::{Access, Action};
-use nacre::http::routes::{ROUTES, Route};
+use nacre::internals::auth::{Access, Action};
+use nacre::internals::http::{ROUTES, Route};
 
 use super::{EXPIRED, FORGED, PROPERTIES, Site, UNSIGNED, refusal};
 use crate::client::Answer;

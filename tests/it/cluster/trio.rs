@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::thread;
 use std::time::Duration;
 
-use nacre::cluster::ownership::hash;
+use nacre::internals::cluster::hash;
 use serde_json::Value;
 
 use crate::client::Client;

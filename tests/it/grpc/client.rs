@@ -8,7 +8,7 @@ use bytes::{BufMut, Bytes};
 use hyper::body::{Body, Frame, Incoming};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use nacre::grpc::payload::{Payload, PayloadCodec};
+use nacre::internals::grpc::Payload;
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -22,6 +22,7 @@ use tonic::codegen::http::{Request, Response};
 use tonic::codegen::tokio_stream::Stream;
 use tonic::codegen::{BoxFuture, Service};
 use tonic::{Status, Streaming};
+use tonic_prost::{ProstCodec, ProstDecoder};
 
 /// How long to wait for something that has to happen soon.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -52,14 +53,14 @@ impl Codec for BytesCodec {
     type Encode = Vec<u8>;
     type Decode = Payload;
     type Encoder = Self;
-    type Decoder = PayloadCodec;
+    type Decoder = ProstDecoder<Payload>;
 
     fn encoder(&mut self) -> Self {
         Self
     }
 
-    fn decoder(&mut self) -> PayloadCodec {
-        PayloadCodec
+    fn decoder(&mut self) -> Self::Decoder {
+        ProstDecoder::default()
     }
 }
 
@@ -217,7 +218,7 @@ impl Client {
         }
         self.grpc.ready().await.map_err(|error| error.to_string())?;
         let request = tonic::Request::new(Sent(sent));
-        let opened = self.grpc.streaming(request, path("/BiRequestStream/requestBiStream"), PayloadCodec);
+        let opened = self.grpc.streaming(request, path("/BiRequestStream/requestBiStream"), ProstCodec::default());
         self.from_server = Some(opened.await.map_err(|status| status.to_string())?.into_inner());
         self.to_server = Some(to_server);
         Ok(())
@@ -248,7 +249,7 @@ impl Client {
         let mut payload = payload(kind, &content);
         self.headers.iter().for_each(|(name, value)| payload.set_header(name, value));
         self.grpc.ready().await.map_err(|error| error.to_string())?;
-        let answer = self.grpc.unary(tonic::Request::new(payload), path("/Request/request"), PayloadCodec);
+        let answer = self.grpc.unary(tonic::Request::new(payload), path("/Request/request"), ProstCodec::default());
         let answer = timeout(self.patience, answer).await.map_err(|_| "no answer")?;
         Ok(read(answer.map_err(|status| status.to_string())?.get_ref()))
     }
@@ -268,7 +269,8 @@ impl Client {
             let (mut grpc, payload) = (self.grpc.clone(), payload(kind, content));
             calls.spawn(async move {
                 grpc.ready().await.ok()?;
-                let answer = grpc.unary(tonic::Request::new(payload), path("/Request/request"), PayloadCodec).await;
+                let answer =
+                    grpc.unary(tonic::Request::new(payload), path("/Request/request"), ProstCodec::default()).await;
                 Some(read(answer.ok()?.get_ref()).1["resultCode"] == 200)
             });
         }
@@ -282,7 +284,12 @@ impl Client {
             let (mut grpc, request) = (self.grpc.clone(), tonic::Request::new(payload(kind, &content)));
             calls.spawn(async move {
                 grpc.ready().await.ok()?;
-                Some(grpc.server_streaming(request, path("/Request/request"), PayloadCodec).await.ok()?.into_inner())
+                Some(
+                    grpc.server_streaming(request, path("/Request/request"), ProstCodec::default())
+                        .await
+                        .ok()?
+                        .into_inner(),
+                )
             });
         }
         calls.join_all().await.into_iter().flatten().collect()

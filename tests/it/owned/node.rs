@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use nacre::tools::bench::server::command;
+use nacre::internals::measure::command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -1,6 +1,6 @@
 //! Lists the ways in which a run can break a rule on purpose, to prove that the oracle notices it.
 
-use nacre::model::command::{Command, Patch};
+use nacre::internals::model::{Command, Patch};
 
 /// A fault that all nodes of a run have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,7 @@
 //! Plays the clients that register instances. They start, move between nodes, change what they register, and end.
 
-use nacre::api::instances::keeper::{by_address, is_known_reachable};
-use nacre::api::instances::{self, Dialect, record_beat};
-use nacre::model::Instance;
-use nacre::model::command::{Command, Patch};
-use nacre::model::lifetime::{ConnectedClient, Lifetime};
+use nacre::internals::api::{self, Dialect, by_address, is_known_reachable, record_beat};
+use nacre::internals::model::{Command, ConnectedClient, Instance, Lifetime, Patch};
 
 use super::breach::Breach;
 use super::history::{Client, Connection, Request, Revision, Tenure};
@@ -177,7 +174,7 @@ impl World {
             metadata: Some(metadata),
             app,
         };
-        let request = instances::Request::new(key, Dialect::Nacos1).naming(named).of_library();
+        let request = api::Request::new(key, Dialect::Nacos1).naming(named).of_library();
         let command = request.registration(&self.nodes[node].registry, node as u32).unwrap();
         self.enqueue(node, command, Origin::Registration(revision, None));
     }
@@ -220,7 +217,8 @@ impl World {
         let (stamp, key, keeper) = (self.stamp(node), self.keys[address].clone(), &mut self.nodes[node].keeper);
         let (pending, command) =
             keeper.register(connection as u64, key.service.clone(), Vec::new(), Ok).unwrap().unwrap();
-        let removal = keeper.settle(&pending, true, self.now_ms);
+        let replaced = keeper.settle(&pending, true, self.now_ms);
+        let removal = keeper.removal(replaced);
         let is_whole = matches!(&command, Command::Exchange { remove, .. } if !remove.is_empty());
         match removal {
             _ if is_whole => self.enqueue_stamped(node, command, stamp, Origin::Farewell(client)),
@@ -244,8 +242,7 @@ impl World {
         self.history.clients[client].has_deregistered = true;
         let key = self.keys[address].clone();
         let Some(connection) = connection else {
-            let removal =
-                instances::Request::new(key, Dialect::Nacos1).of_library().removal(&self.nodes[node].registry);
+            let removal = api::Request::new(key, Dialect::Nacos1).of_library().removal(&self.nodes[node].registry);
             return self.enqueue(node, removal.unwrap(), Origin::Node);
         };
         let stamp = self.stamp(node);

@@ -3,7 +3,7 @@
 //! A *tenure* is the time for which one application has an address. It begins with its first client and ends with its
 //! last one. All times are in ms, and all numbers are indexes into the lists of [`History`].
 
-use nacre::model::fact::Stamp;
+use nacre::internals::model::Stamp;
 
 use super::records::{FIELDS, Values};
 use super::{ADDRESSES, NEVER};

@@ -3,13 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use nacre::api::instances::keeper::{self, Contacts, Keeper, Pending, Port, Task};
-use nacre::commit::direct::{self, Done};
-use nacre::health::expiry::Expiry;
-use nacre::model::command::{Cause, Command, Outcome};
-use nacre::model::fact::{Fact, Stamp};
-use nacre::model::{Instance, Row};
-use nacre::registry::{Change, PulseResult, Registry};
+use nacre::internals::api::{self, Contacts, Keeper, Pending, Port, Task};
+use nacre::internals::commit::direct;
+use nacre::internals::commit::direct::Done;
+use nacre::internals::health::Expiry;
+use nacre::internals::model::{Cause, Command, Fact, Instance, Outcome, Row, Stamp};
+use nacre::internals::registry::{Change, PulseResult, Registry};
 
 use super::breach::{self, Breach};
 use super::history::{Registration, Request};
@@ -157,7 +156,7 @@ impl World {
             Task::Ask(key, intent) => self.ask(node, Question { key, purpose: Purpose::Keeper(intent) }),
             Task::Search => {
                 let one = &mut self.nodes[node];
-                one.keeper.adopt(keeper::search(&one.registry, &one.contacts), self.now_ms);
+                one.keeper.adopt(api::search(&one.registry, &one.contacts), self.now_ms);
             }
         }
     }
@@ -187,7 +186,9 @@ impl World {
                 let (connection, pending) = over.unzip();
                 self.history.note_registration(Registration { request, revision, connection });
                 self.oracle.observe(&self.history, self.now_ms);
-                if let Some(removal) = pending.and_then(|one| self.nodes[node].keeper.settle(&one, true, self.now_ms)) {
+                let keeper = &mut self.nodes[node].keeper;
+                let replaced = pending.map(|one| keeper.settle(&one, true, self.now_ms)).unwrap_or_default();
+                if let Some(removal) = keeper.removal(replaced) {
                     self.enqueue(node, removal, Origin::Node);
                 }
             }

@@ -1,9 +1,8 @@
 //! Plays the operators, who send their requests to any member, and checks the rules 4 and 6 about those requests.
 
-use nacre::api::instances::{self, Dialect, Verb};
-use nacre::commit::direct;
-use nacre::model::command::{Command, MetadataChange, Patch, Scope};
-use nacre::model::{Instance, InstanceKey};
+use nacre::internals::api::{self, Dialect, Verb};
+use nacre::internals::commit::direct;
+use nacre::internals::model::{Command, Instance, InstanceKey, MetadataChange, Patch, Scope};
 
 use super::ADDRESSES;
 use super::breach::Breach;
@@ -51,7 +50,7 @@ impl World {
     }
 
     pub(super) fn remove(&mut self, node: usize, address: usize) {
-        let request = instances::Request::new(self.keys[address].clone(), Dialect::Nacos1);
+        let request = api::Request::new(self.keys[address].clone(), Dialect::Nacos1);
         let command = request.removal(&self.nodes[node].registry).unwrap();
         self.enqueue(node, command, Origin::Operator(address, Wish::Remove));
     }
@@ -71,7 +70,7 @@ impl World {
         let planned = if self.breach == Some(Breach::UpdateRegisters) && registry.find(&key).is_none() {
             Ok(Command::Register(key, Instance::default()))
         } else {
-            instances::Request::new(key, dialect).naming(named).update(registry, Verb::Put)
+            api::Request::new(key, dialect).naming(named).update(registry, Verb::Put)
         };
         let wish = if dialect == Dialect::Nacos3 && KEYS.contains(&field) { Wish::SetAnew } else { Wish::Set };
         match planned {

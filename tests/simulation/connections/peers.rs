@@ -1,11 +1,8 @@
 //! Carries messages between the nodes: copies of instances, pulses, and the question whether a peer holds an instance.
 
-use nacre::api::instances::keeper::Intent;
-use nacre::model::InstanceKey;
-use nacre::model::clock::Now;
-use nacre::model::command::{Command, Facts};
-use nacre::model::fact::{Fact, Stamp};
-use nacre::registry::{Lookup, PulseResult};
+use nacre::internals::api::Intent;
+use nacre::internals::model::{Command, Fact, Facts, InstanceKey, Now, Stamp};
+use nacre::internals::registry::{Lookup, PulseResult};
 
 use super::breach::Breach;
 use super::history::Request;

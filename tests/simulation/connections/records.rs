@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use nacre::model::{Instance, InstanceKey, Metadata, ServiceKey};
+use nacre::internals::model::{Instance, InstanceKey, Metadata, ServiceKey};
 
 /// The fields that clients and operators set. The last two are keys of the metadata.
 pub(super) const FIELDS: [&str; 5] = ["weight", "enabled", "healthy", "zone", "tag"];

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use nacre::model::Instance;
-use nacre::push::list::{list, unknown_service_info};
-use nacre::registry::{ListForm, ListKey};
+use nacre::internals::model::Instance;
+use nacre::internals::push::{dated, unknown_service_info};
+use nacre::internals::registry::{ListForm, ListKey};
 use serde::Deserialize;
 
 use super::breach::Breach;
@@ -62,7 +62,7 @@ impl World {
             if self.breach == Some(Breach::ListsCarryTheTimeOfTheChange) { one.changed_ms } else { self.now_ms };
         let form = ListKey { form: ListForm::Grpc, healthy_only: false, cache_ms: 10_000, clusters: "" };
         let text = match one.registry.find_service(service) {
-            Some(service) => list(&service, &form, || time_ms),
+            Some(service) => dated(&service, &form, time_ms).unwrap().joined(),
             None => unknown_service_info(&service.name, &form, time_ms),
         };
         let sent: List = serde_json::from_slice(&text).unwrap();

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Arguments;
 
 use fastrand::Rng;
-use nacre::api::instances::keeper::{Port, Probe};
-use nacre::model::InstanceKey;
-use nacre::model::fact::{Fact, Stamp};
+use nacre::internals::api::{Port, Probe};
+use nacre::internals::model::{Fact, InstanceKey, Stamp};
 
 use super::breach::Breach;
 use super::history::History;

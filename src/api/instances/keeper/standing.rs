@@ -64,7 +64,6 @@ impl Keeper {
 
     /// Like [`note_leave`](Self::note_leave), and also for the registrations up to `stamp` that have not arrived yet.
     /// The question of a peer can overtake the registration that it is about.
-    #[doc(hidden)]
     pub fn note_leave_as_of(&mut self, keys: &[InstanceKey], stamp: Option<Stamp>, now_ms: u64) {
         for key in keys {
             let left = self.registry.fact(key).map(|known| known.version.stamp).max(stamp);
@@ -389,7 +388,7 @@ mod tests {
             let (pending, command) = holders.begin_batch(1, ports);
             holders.run(command);
             assert_eq!(holders.pass(6), None, "{ports:?}");
-            assert!(holders.keeper.settle(&pending, true, holders.now_ms).is_none());
+            assert!(holders.keeper.settle(&pending, true, holders.now_ms).is_empty());
             assert_eq!(holders.pass(6), None, "{ports:?}");
         }
     }

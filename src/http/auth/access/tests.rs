@@ -1,13 +1,14 @@
 use proptest::prelude::*;
 
-use super::*;
+use crate::auth::access::*;
 use crate::http::world::World;
 use crate::model::Row;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::SettingKey;
 
 fn decide(world: &World, user: &str, access: Access, query: &str) -> Result<(), Refusal> {
-    world.with_call(query, |call| access.decide(world.app.registry.settings(), user, &call.params))
+    world
+        .with_call(query, |call| access.check(world.app.registry.settings(), user, |target| target.names(&call.params)))
 }
 
 #[test]

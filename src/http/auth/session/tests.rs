@@ -3,8 +3,8 @@ use hyper::Method;
 use super::*;
 use crate::api::accounts::stored_hash;
 use crate::auth::digest;
+use crate::console::routes::ROUTES;
 use crate::http::call::Caller;
-use crate::http::routes::ROUTES;
 use crate::http::world::{BROWSER, Client, World, options};
 
 const CONSOLE: &str = "Nacre-Console: 1";

@@ -46,7 +46,7 @@ impl Owner {
 fn parted(heard: &Heard) -> (String, Facts) {
     let length = heard.header("Nacre-Facts").unwrap();
     let (answer, letter) = heard.body.split_at(heard.body.len() - length.parse::<usize>().unwrap());
-    let facts = encoding::decode(&ClusterTime::new(9, 0, 0), letter).unwrap();
+    let facts = encoding::decode(&ClusterTime::new(9, 0), letter).unwrap();
     (String::from_utf8(answer.to_vec()).unwrap(), facts)
 }
 
@@ -118,7 +118,7 @@ async fn an_owner_ignores_a_stamp_that_a_nacos_node_has_copied_from_its_client()
 
 /// Returns the response of an owner: the answer `ok` for the client, followed by these facts (the changed instances).
 fn answer_with(facts: &Facts) -> Vec<u8> {
-    let letter = encoding::encode(&ClusterTime::new(7, 0, 0), facts).unwrap();
+    let letter = encoding::encode(&ClusterTime::new(7, 0), facts).unwrap();
     let head =
         format!("HTTP/1.1 200 OK\r\nNacre-Facts: {}\r\nContent-Length: {}\r\n\r\nok", letter.len(), letter.len() + 2);
     [head.as_bytes(), &letter].concat()

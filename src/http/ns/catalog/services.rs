@@ -101,7 +101,7 @@ pub(in crate::http) fn in_full(page: &[Arc<Service>], is_like_2: bool) -> Result
         };
         let clusters = view.clusters.iter().map(|(name, _)| (&**name, of(name)));
         let clusters = clusters.filter(|(_, hosts)| !is_like_2 || hosts.len() > 0);
-        shape::write_in_full(service.key(), &view.settings.metadata, clusters, is_like_2, &mut out);
+        shape::write_with_instances(service.key(), &view.settings.metadata, clusters, is_like_2, &mut out);
     }
     out.push(b']');
     Ok(out)

@@ -2,7 +2,7 @@ use hyper::Method;
 use hyper::header::HeaderMap;
 
 use super::*;
-use crate::http::auth::Options;
+use crate::auth::Options;
 use crate::http::world::{Client, Heard, LOCALHOST, MEMBER, STRANGER, World, options};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::wire::datum::Listed;

@@ -10,7 +10,7 @@ use crate::http::call::{Call, Step, group};
 use crate::http::ns::{argument, pattern::Pattern};
 use crate::wire::filter;
 use crate::wire::number;
-use crate::wire::push::{Subscriber, subscribers_without};
+use crate::wire::push::{self, Subscriber};
 use crate::wire::service as shape;
 
 /// The number of subscribers on a page, if the request doesn't choose another number.
@@ -97,9 +97,9 @@ fn page_of_subscribers(
     let start = usize::try_from((page_no - 1).saturating_mul(page_size)).unwrap_or_default();
     if start > found.len() || page_size < 0 {
         let count = if is_like_2 { found.len() } else { 0 };
-        return Step::json(subscribers_without(missing_members, namespace, &[], count, is_like_2));
+        return Step::json(push::subscribers(missing_members, namespace, &[], count, is_like_2));
     }
     let end = start.saturating_add(usize::try_from(page_size).unwrap_or_default()).min(found.len());
     let shown = found.get(start..end).unwrap_or_default();
-    Step::json(subscribers_without(missing_members, namespace, shown, found.len(), is_like_2))
+    Step::json(push::subscribers(missing_members, namespace, shown, found.len(), is_like_2))
 }

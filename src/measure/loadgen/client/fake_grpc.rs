@@ -16,10 +16,11 @@ use tokio::task::JoinHandle;
 use tonic::codegen::tokio_stream::Stream;
 use tonic::codegen::{BoxFuture, Service};
 use tonic::{Status, Streaming};
+use tonic_prost::ProstCodec;
 
 use super::grpc::payload;
 use super::{Server, Session};
-use crate::grpc::payload::{Payload, PayloadCodec};
+use crate::grpc::payload::Payload;
 
 /// Returns the content of the answer to a request. The parameters are the type and the content of the request.
 type Answer = dyn Fn(&str, &Value) -> Value + Send + Sync;
@@ -55,7 +56,7 @@ impl FakeGrpcServer {
                 let (stream, _) = listener.accept().await.unwrap();
                 let method = served.clone();
                 let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
-                    let (method, mut protocol) = (method.clone(), tonic::server::Grpc::new(PayloadCodec));
+                    let (method, mut protocol) = (method.clone(), tonic::server::Grpc::new(ProstCodec::default()));
                     async move {
                         Ok::<_, Infallible>(match request.uri().path() {
                             "/Request/request" => protocol.unary(method, request).await,

@@ -18,7 +18,11 @@ fn servers_are_read_in_all_usual_notations() {
         ("http://127.0.0.1:80/", "http://127.0.0.1:80/nacos"),
         ("http://[::1]:9/a/b/", "http://[::1]:9/a/b"),
     ] {
-        assert_eq!(Server::parse(text, false).map(|server| server.url()).as_deref(), Ok(url), "{text}");
+        assert_eq!(
+            Server::parse(text, false).map(|server| format!("http://{}{}", server.host, server.context)).as_deref(),
+            Ok(url),
+            "{text}"
+        );
     }
     for text in ["", "https://127.0.0.1", "http://10.1.2.3:8848", "http://u:p@127.0.0.1", "http://127.0.0.1/?a=b", "::"]
     {

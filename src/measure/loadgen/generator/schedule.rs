@@ -33,7 +33,6 @@ pub enum Until {
 
 /// How long and how fast a load test sends requests. The fields are those of a [`Load`](super::Load).
 #[derive(Debug, Clone, Copy, PartialEq)]
-#[doc(hidden)]
 pub struct Pace {
     pub until: Until,
     pub warm_up: Duration,

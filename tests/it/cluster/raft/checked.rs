@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::{PROPERTIES, leader};
 use crate::wait::{require, wait_for_value, wait_until};
-use nacre::cluster::ownership::hash;
+use nacre::internals::cluster::hash;
 
 use crate::client::form;
 use crate::cluster::trio::Trio;

@@ -37,7 +37,7 @@ fn leave_behind(disk: &SmallDisk, full: SocketAddr, other: SocketAddr, login: &s
 
 /// Returns a token of the administrator that has the right signature, but is too old.
 fn expired_token() -> String {
-    nacre::auth::token::Tokens::new(b"This key only signs tokens in one test.", 60).issue("nacos", None, 1).unwrap()
+    nacre::internals::auth::Tokens::new(b"This key only signs tokens in one test.", 60).issue("nacos", None, 1).unwrap()
 }
 
 #[test]
