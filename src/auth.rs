@@ -7,16 +7,16 @@
 //! Nacos can be told to trust every request whose `User-Agent` is `Nacos-Server`. nacre never does, because anybody can
 //! send this header.
 
-pub mod access;
+pub(crate) mod access;
 mod checks;
 pub(crate) mod confirmed;
 mod digests;
 pub(crate) mod filler;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
-pub mod password;
+pub(crate) mod password;
 mod signature;
-pub mod token;
+pub(crate) mod token;
 mod trace;
 
 use std::collections::HashMap;
@@ -113,7 +113,7 @@ impl std::fmt::Debug for Login {
 }
 
 /// The settings for logins and for requests between members. They can change while the node runs.
-pub struct Options {
+pub(crate) struct Options {
     /// Whether clients have to log in.
     pub enabled: bool,
     /// The secret key that signs tokens, at least 32 bytes.
@@ -129,7 +129,7 @@ pub struct Options {
 }
 
 /// Decides which users and nodes may send which requests to this node.
-pub struct Auth {
+pub(crate) struct Auth {
     /// The set of the [areas](Area) that need logins. Every request reads it, so it is not behind the lock.
     guarded: AtomicU8,
     policy: RwLock<Arc<Policy>>,
@@ -234,7 +234,7 @@ impl Auth {
     }
 
     /// Whether clients have to log in.
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.guards(Area::Clients)
     }
 

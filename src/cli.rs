@@ -5,12 +5,12 @@
 //! and [`terminal`] send the requests and print the results of the commands about a running node.
 
 mod completions;
-pub mod configs;
+pub(crate) mod configs;
 mod exit;
 mod init;
-pub mod journal;
+pub(crate) mod journal;
 mod man;
-pub mod migrate;
+pub(crate) mod migrate;
 pub(crate) mod notify;
 mod offline;
 mod remote;

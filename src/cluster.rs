@@ -22,18 +22,18 @@
 //!                                +------------------ http -> Cluster::handle <--------------------------+
 //! ```
 
-pub mod core;
-pub mod driver;
-pub mod encoding;
-pub mod figures;
+pub(crate) mod core;
+pub(crate) mod driver;
+pub(crate) mod encoding;
+pub(crate) mod figures;
 mod holders;
-pub mod host;
+pub(crate) mod host;
 pub(crate) mod links;
-pub mod members;
-pub mod message;
-pub mod ownership;
+pub(crate) mod members;
+pub(crate) mod message;
+pub(crate) mod ownership;
 pub(crate) mod pauses;
-pub mod peer;
+pub(crate) mod peer;
 mod spread;
 pub(crate) mod tls;
 pub(crate) mod transit;
@@ -73,7 +73,7 @@ const NOT_INITIALIZED: &str = "Distro protocol is not initialized";
 const MAX_REQUESTS: usize = 64;
 
 /// Everything that is needed to create a [`Cluster`].
-pub struct Parts {
+pub(crate) struct Parts {
     /// Intervals and batch sizes of the messages between members.
     pub settings: Settings,
     /// The members of the cluster.
@@ -93,7 +93,7 @@ pub struct Parts {
 }
 
 /// This node's part in the cluster: it replicates data to the other members and handles their requests.
-pub struct Cluster {
+pub(crate) struct Cluster {
     members: Arc<Members>,
     registry: Arc<Registry>,
     commit: Commit,
@@ -113,7 +113,7 @@ pub struct Cluster {
 impl Cluster {
     /// Creates the cluster. It sends nothing to other members before [`Driver::start`](driver::Driver::start) is
     /// called.
-    pub fn new(parts: Parts) -> Self {
+    pub(crate) fn new(parts: Parts) -> Self {
         let Parts { settings, members, registry, commit, clock, peers, changes, has_data } = parts;
         members.lacks_instances.store(!has_data, Ordering::Release);
         let core = Core::new(settings, members.clone(), registry.clone(), has_data, now(&clock, &commit));
@@ -133,26 +133,26 @@ impl Cluster {
     }
 
     /// Returns the members of the cluster.
-    pub fn members(&self) -> &Arc<Members> {
+    pub(crate) fn members(&self) -> &Arc<Members> {
         &self.members
     }
 
     /// Returns the client that sends requests to the other members.
-    pub fn peers(&self) -> &Arc<Peers> {
+    pub(crate) fn peers(&self) -> &Arc<Peers> {
         &self.peers
     }
 
     /// Returns true if this node handles the writes and heartbeats of a service itself, instead of forwarding them to
     /// another member. `name` has the form `group@@service`. While the switch `distroEnabled` is off, the result is
     /// true for all services.
-    pub fn is_owner(&self, name: &str) -> bool {
+    pub(crate) fn is_owner(&self, name: &str) -> bool {
         !self.registry.settings().switches().distro_enabled || self.members.ownership().is_owner(name)
     }
 
     /// Call this when this node has received a heartbeat for an instance. If another member is responsible for the
     /// service, this node soon tells all members that the client is alive. If this node is responsible itself, it tells
     /// them every few seconds anyway.
-    pub fn note_beat(&self, name: &str, key: impl FnOnce() -> InstanceKey) {
+    pub(crate) fn note_beat(&self, name: &str, key: impl FnOnce() -> InstanceKey) {
         if !self.members.ownership().is_owner(name) {
             self.changes.add(key());
         }
@@ -165,25 +165,25 @@ impl Cluster {
 
     /// A node that starts without data copies them from a peer. Returns the address of this peer. The result is `None`
     /// if this node had data on its own disk, or if no peer had any.
-    pub fn loaded_from(&self) -> Option<Arc<str>> {
+    pub(crate) fn loaded_from(&self) -> Option<Arc<str>> {
         self.core.lock().loaded_from()
     }
 
     /// Returns the address of every peer with the number of changes that still have to be sent to it.
-    pub fn waiting(&self) -> Vec<(String, usize)> {
+    pub(crate) fn waiting(&self) -> Vec<(String, usize)> {
         let others = self.members.others();
         let core = self.core.lock();
         others.iter().map(Member::address).map(|address| (address.clone(), core.waiting(&address))).collect()
     }
 
     /// Returns the reason why this node can't serve clients yet, or `None` if it can.
-    pub fn obstacle(&self) -> Option<&'static str> {
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
         self.members.lacks_instances.load(Ordering::Acquire).then_some(NOT_INITIALIZED)
     }
 
     /// Returns true when the start of this node is complete. It has then compared its data with those of a peer, or
     /// found out that no peer can provide any.
-    pub fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         self.core.lock().has_started()
     }
 
@@ -202,7 +202,7 @@ impl Cluster {
     }
 
     /// Reports to the peers that this node can be reached from now on.
-    pub fn serve(self: &Arc<Self>) {
+    pub(crate) fn serve(self: &Arc<Self>) {
         self.with_core(Core::serve);
     }
 
@@ -210,7 +210,7 @@ impl Cluster {
     ///
     /// If `notify` is true, this node asks all other members to remove them too. A member that can't be reached keeps
     /// its old list, so an operator has to repeat the request there.
-    pub async fn leave(&self, addresses: Vec<String>, notify: bool) {
+    pub(crate) async fn leave(&self, addresses: Vec<String>, notify: bool) {
         if notify {
             let mut calls = JoinSet::new();
             for member in self.members.others() {
@@ -234,7 +234,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::Limit`] if this node already handles too many requests of peers, or if too many writes are waiting.
     /// [`Error::Storage`] if the changes can't be stored. [`Error::Unavailable`] just after a pause of this node.
-    pub async fn handle(self: &Arc<Self>, from: Option<&str>, request: Request) -> Result<Answer> {
+    pub(crate) async fn handle(self: &Arc<Self>, from: Option<&str>, request: Request) -> Result<Answer> {
         if let Request::Sync(message::Sync::Holds { keys, is_leaving }) = request {
             return Ok(self.answer_holds(keys, is_leaving));
         }
@@ -296,7 +296,7 @@ impl Cluster {
 
     /// Returns this node's data about the given instances and their service. The owner of a service sends these data to
     /// the node that forwarded a request.
-    pub fn facts(&self, service: &ServiceKey, keys: &[InstanceKey]) -> Facts {
+    pub(crate) fn facts(&self, service: &ServiceKey, keys: &[InstanceKey]) -> Facts {
         let services = self.registry.find_service(service).map(|service| service.key().clone());
         let now = now(&self.clock, &self.commit);
         let known = keys.iter().filter_map(|key| self.registry.known(key, now));

@@ -53,7 +53,7 @@ mod apply;
 mod author;
 mod batch;
 mod date;
-pub mod direct;
+pub(crate) mod direct;
 pub(crate) mod feed;
 mod footprint;
 mod ids;
@@ -81,7 +81,7 @@ use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 use crate::model::{OnFailure, Row};
 use crate::registry::{Change, Registry, RowCursor};
-pub use crate::store::StoreStats;
+pub(crate) use crate::store::StoreStats;
 use crate::store::budget::DiskBudget;
 use crate::store::{self, Ending, Progress, RestoreReport, Store, StoreError};
 use answers::Waiter;
@@ -92,8 +92,8 @@ pub(crate) use date::{clock_error_s, compare_clocks, date_ms, date_us};
 use feed::Feed;
 use resolve::Visible;
 pub(crate) use restore::Ephemeral;
-pub use status::Status;
-pub use time::ClusterTime;
+pub(crate) use status::Status;
+pub(crate) use time::ClusterTime;
 
 /// Before a batch, the committer yields up to this many times, so that other threads can add commands.
 const MAX_YIELDS: usize = 16;
@@ -167,7 +167,7 @@ enum Message {
 }
 
 /// May take over a command that is sent with [`Commit::post`]. If it returns `false`, the command is queued.
-pub type Interceptor = Box<dyn Fn(&Command) -> bool + Send + Sync>;
+pub(crate) type Interceptor = Box<dyn Fn(&Command) -> bool + Send + Sync>;
 
 /// A handle for sending commands to the committer. It is cheap to clone.
 #[derive(Clone)]
@@ -196,14 +196,14 @@ impl Commit {
 
     /// Carries out a command that has got its stamp earlier, for example on another node. If a request with a later
     /// stamp has already changed the instance, the command succeeds without an effect on it.
-    pub async fn run_stamped(&self, command: Command, stamp: Stamp) -> Result<Outcome> {
+    pub(crate) async fn run_stamped(&self, command: Command, stamp: Stamp) -> Result<Outcome> {
         self.enqueue(command, stamp)?.await
     }
 
     /// Adds `command` to the queue, and returns a future for the outcome. Commands take effect in the order of the
     /// queue, so a caller can add several under a lock, and wait later. Fails with [`Error::Limit`] if the queue is
     /// full.
-    pub fn enqueue(
+    pub(crate) fn enqueue(
         &self,
         command: Command,
         stamp: Stamp,
@@ -224,7 +224,7 @@ impl Commit {
     }
 
     /// Returns this node's copy of the cluster clock, which gives out the stamps.
-    pub fn time(&self) -> &ClusterTime {
+    pub(crate) fn time(&self) -> &ClusterTime {
         &self.time
     }
 
@@ -241,7 +241,7 @@ impl Commit {
     /// Such a command must have the same result on every node. So it waits while the queue is full, takes effect even
     /// while the store is broken, and only reads data that Raft replicates. Its `position` in the Raft log is stored
     /// with its changes, so a node that restarts neither skips nor repeats it.
-    pub async fn run_agreed(
+    pub(crate) async fn run_agreed(
         &self,
         command: Command,
         position: Arc<str>,
@@ -263,7 +263,7 @@ impl Commit {
 
     /// Installs a function that sees all commands sent with [`post`](Self::post) and can take them over. The module
     /// `consensus` uses it for commands that must go through Raft. Only the first call has an effect.
-    pub fn intercept_posts(&self, interceptor: Interceptor) {
+    pub(crate) fn intercept_posts(&self, interceptor: Interceptor) {
         // `set` only fails if this method is called a second time, and that never happens.
         let _ = self.interceptor.set(interceptor);
     }
@@ -306,7 +306,7 @@ impl Commit {
 }
 
 /// Returns the error that `command` would cause if it were carried out now. The command is not carried out.
-pub fn check(registry: &Registry, command: &Command) -> Result<()> {
+pub(crate) fn check(registry: &Registry, command: &Command) -> Result<()> {
     // Only commands with data from other nodes need the time, and they are never checked here.
     resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0).map(drop)
 }

@@ -81,22 +81,22 @@ use crate::registry::Registry;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{self, RaftLog};
 use crate::telemetry::slow;
-pub use alone::go_on_alone;
+pub(crate) use alone::go_on_alone;
 use async_raft_log::AsyncRaftLog;
 pub(crate) use dismissal::DISMISSED;
 use log::Log;
-pub use log::check_format;
-pub use message::GROUP;
+pub(crate) use log::check_format;
+pub(crate) use message::GROUP;
 use message::{Envelope, Request, Response};
 use network::Network;
-pub use network::Transport;
-pub use options::Options;
+pub(crate) use network::Transport;
+pub(crate) use options::Options;
 use options::raft_config;
 use progress::Progress;
-pub use propose::Proposals;
+pub(crate) use propose::Proposals;
 use state_machine::StateMachine;
 pub(crate) use state_machine::lacks_agreed_data;
-pub use state_machine::{Apply, Applying};
+pub(crate) use state_machine::{Apply, Applying};
 pub(crate) use stored::stored_group;
 use types::{Id, Raft};
 
@@ -104,7 +104,7 @@ use types::{Id, Raft};
 pub const FOLDER: &str = crate::store::datadir::layout::RAFT_LOG.as_str();
 /// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 4 MiB of log
 /// entries in Base64, or one part of a snapshot.
-pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
+pub(crate) const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
 /// refused.
 const WAITING: usize = 4_096;
@@ -117,7 +117,7 @@ const NO_LEADER: &str = "Could not find leader!";
 
 /// State of the Raft group as this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupState {
+pub(crate) struct GroupState {
     /// HTTP address of the leader, if there is one.
     pub leader: Option<String>,
     /// Current Raft term. Every election starts a new term.
@@ -136,7 +136,7 @@ pub struct GroupState {
 
 /// This node's part in the Raft group. It is cheap to clone.
 #[derive(Clone)]
-pub struct Consensus {
+pub(crate) struct Consensus {
     inner: Arc<Inner>,
 }
 
@@ -293,33 +293,33 @@ impl Consensus {
 
     /// Returns whether at least a part of `command` must be replicated by Raft. Such a command must be passed to
     /// [`run`](Self::run).
-    pub fn is_agreed(&self, command: &Command) -> bool {
+    pub(crate) fn is_agreed(&self, command: &Command) -> bool {
         scope::is_agreed(&self.inner.base.registry, command)
     }
 
     /// Returns the index of the last log entry that this node has applied. Returns `None` if there is none, or while
     /// the Raft instance is being replaced.
-    pub fn applied_index(&self) -> Option<u64> {
+    pub(crate) fn applied_index(&self) -> Option<u64> {
         let running = self.inner.running.try_read().ok()?;
         let metrics = running.raft.metrics();
         metrics.borrow().last_applied.map(|position| position.index)
     }
 
     /// Returns the reason why this node can't serve clients yet, or `None` if it can.
-    pub fn obstacle(&self) -> Option<&'static str> {
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
         let serves = matches!(*self.inner.progress.read(), Progress::ServesAnyway | Progress::CaughtUp);
         self.is_dismissed().then_some(DISMISSED).or((!serves).then_some(NO_LEADER))
     }
 
     /// Call this after every change of the list of cluster members. The Raft group is then adapted to the list at once,
     /// and not only at the next regular check.
-    pub fn members_changed(&self) {
+    pub(crate) fn members_changed(&self) {
         self.inner.wake.notify_one();
     }
 
     /// Returns whether the Raft group has a leader that a majority of the members still answers. Without one,
     /// persistent data can't be changed.
-    pub fn has_leader(&self) -> bool {
+    pub(crate) fn has_leader(&self) -> bool {
         self.inner.leaderless_since.lock().is_none()
     }
 
@@ -334,7 +334,7 @@ impl Consensus {
     }
 
     /// Returns the state of the Raft group, or `None` while the Raft instance is being replaced.
-    pub fn state(&self) -> Option<GroupState> {
+    pub(crate) fn state(&self) -> Option<GroupState> {
         let running = self.inner.running.try_read().ok()?;
         let metrics = running.metrics(&self.inner.options);
         let membership = metrics.membership_config.membership();
@@ -356,7 +356,7 @@ impl Consensus {
     ///
     /// # Errors
     /// [`Error::Refused`] while the Raft instance is being replaced or stopped.
-    pub async fn make_snapshot(&self) -> Result<()> {
+    pub(crate) async fn make_snapshot(&self) -> Result<()> {
         let asked = self.inner.raft().await.trigger().snapshot().await;
         asked.map_err(|fault| Error::Refused(format!("can't make a snapshot: {fault}")))
     }
@@ -436,7 +436,7 @@ impl Consensus {
     }
 
     /// Stops the Raft instance and closes its files. If the disk hangs, this gives up after 10 seconds.
-    pub async fn stop(&self) {
+    pub(crate) async fn stop(&self) {
         self.inner.stopped.store(true, Ordering::Release);
         self.inner.wake.notify_one();
         let ending = async {
@@ -455,7 +455,7 @@ impl Consensus {
     }
 
     /// Returns the counters of the commands that clients of this node have sent.
-    pub fn proposals(&self) -> &Proposals {
+    pub(crate) fn proposals(&self) -> &Proposals {
         &self.inner.proposals
     }
 }

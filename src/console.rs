@@ -15,7 +15,7 @@
 //! All links are relative, so the console also works behind a proxy that serves it under another path.
 
 mod access;
-pub mod assets;
+pub(crate) mod assets;
 mod backups;
 mod by_address;
 mod chart;
@@ -27,13 +27,13 @@ mod gaps;
 mod instance;
 mod journal;
 mod landing;
-pub mod login;
+pub(crate) mod login;
 mod namespaces;
 mod online;
 mod overview;
 mod quoting;
 mod restart;
-pub mod routes;
+pub(crate) mod routes;
 mod service;
 mod services;
 mod switches;
@@ -150,7 +150,7 @@ impl Content {
 ///
 /// Drawing a page may take some milliseconds. It therefore runs on a thread for blocking work, so that clients of the
 /// API don't have to wait.
-pub fn page(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn page(call: &Call<'_>) -> Result<Step> {
     if let Some(reply) = redirect(call) {
         return Ok(Step::Answer(reply));
     }

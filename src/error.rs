@@ -70,7 +70,7 @@ impl std::error::Error for Error {}
 /// Escapes the control characters of a text, for example a line break as `\n`. Every text that comes from a client or a
 /// file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a log, or send
 /// commands to a terminal.
-pub fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {
         if c.is_control() {

@@ -21,14 +21,14 @@
 
 mod answered;
 mod calls;
-pub mod client;
+pub(crate) mod client;
 mod configuration;
 pub(crate) mod decode;
 mod describe;
 mod frames;
 mod liveness;
 mod naming;
-pub mod payload;
+pub(crate) mod payload;
 mod referral;
 mod requests;
 mod stream;
@@ -72,7 +72,7 @@ const MAX_CANCELLED: usize = 1_024;
 const SEND_BYTES: usize = 32 << 10;
 
 /// All clients that are connected over gRPC, and what they have registered.
-pub struct Grpc {
+pub(crate) struct Grpc {
     app: Arc<App>,
     instances: Arc<Connected>,
     /// The connected clients, by the numbers of their connections.
@@ -97,7 +97,7 @@ impl Grpc {
     }
 
     /// Serves one connection until the client or the server closes it.
-    pub async fn serve(self: Arc<Self>, stream: Stream, conn: Arc<Conn>) {
+    pub(crate) async fn serve(self: Arc<Self>, stream: Stream, conn: Arc<Conn>) {
         let client = Arc::new(Client::new(
             self.next_number.fetch_add(1, Ordering::Relaxed),
             Arc::clone(&conn),

@@ -14,13 +14,13 @@
 //! process is suspended, for example because a laptop is closed. The node can't receive heartbeats during that time, so
 //! that time doesn't count for the timeouts.
 
-pub mod checks;
-pub mod counters;
-pub mod expiry;
+pub(crate) mod checks;
+pub(crate) mod counters;
+pub(crate) mod expiry;
 pub(crate) mod isolation;
-pub mod sweep;
+pub(crate) mod sweep;
 mod takeover;
-pub mod wheel;
+pub(crate) mod wheel;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -55,7 +55,7 @@ const RESTORED_AT_ONCE: usize = 10_000;
 
 /// Settings for the expiry of instances and the removal of empty services.
 #[derive(Clone)]
-pub struct Options {
+pub(crate) struct Options {
     /// Whether an ephemeral instance is removed when its client sends no heartbeats (`nacos.naming.expireInstance`).
     /// Otherwise it only becomes unhealthy.
     pub expire_instance: bool,
@@ -79,17 +79,17 @@ pub(crate) struct Patience {
 
 /// A function that asks the other nodes when they last received a heartbeat for an instance. It doesn't wait for their
 /// answers.
-pub type AskPeers = Arc<dyn Fn(InstanceKey) + Send + Sync>;
+pub(crate) type AskPeers = Arc<dyn Fn(InstanceKey) + Send + Sync>;
 /// A function that returns whether this node owns a service. Each service has one owner, the node of the cluster that
 /// is responsible for it. The function takes the name of the service with its group (`group@@name`).
-pub type IsOwner = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+pub(crate) type IsOwner = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// New and changed instances that the health threads have not seen yet. Clones share the same list.
 ///
 /// The committer adds instances after each change. Every [`TICK_MS`], the health threads take them out and begin to
 /// watch them.
 #[derive(Clone, Default)]
-pub struct Inbox(Arc<Mutex<Waiting>>);
+pub(crate) struct Inbox(Arc<Mutex<Waiting>>);
 
 #[derive(Default)]
 struct Waiting {
@@ -112,7 +112,7 @@ fn ephemeral_of(listing: &Listing) -> impl Iterator<Item = Placed> {
 impl Inbox {
     /// Adds the instances in `changes` whose health has to be watched. Ephemeral instances are added whenever they are
     /// new or changed, because a change can set other timeouts. Persistent instances are only added when they are new.
-    pub fn note(&self, changes: &[Change]) {
+    pub(crate) fn note(&self, changes: &[Change]) {
         let mut waiting = self.0.lock();
         for change in changes {
             let Change::Put { service, slot, before, .. } = change else { continue };
@@ -129,7 +129,7 @@ impl Inbox {
 
     /// Adds all instances of the registry, so that the health threads begin to watch them. Call this once, when the
     /// node has read its registry from the disk.
-    pub fn note_all(&self, registry: &Registry) {
+    pub(crate) fn note_all(&self, registry: &Registry) {
         self.note_restored(Arc::new(registry.listing()));
     }
 
@@ -163,7 +163,7 @@ impl Inbox {
 }
 
 /// Handle for the threads that watch the health of instances.
-pub struct Health {
+pub(crate) struct Health {
     stop: Arc<AtomicBool>,
     counters: Arc<HealthCounters>,
     thread: JoinHandle<()>,
@@ -229,12 +229,12 @@ impl Health {
     }
 
     /// Returns the counters for the metrics.
-    pub fn counters(&self) -> Arc<HealthCounters> {
+    pub(crate) fn counters(&self) -> Arc<HealthCounters> {
         self.counters.clone()
     }
 
     /// Stops the threads that watch the health of instances, and waits until they have ended.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         self.checks.stop();
         self.stop.store(true, Ordering::Relaxed);
         if self.thread.join().is_err() {

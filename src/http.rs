@@ -15,41 +15,41 @@
 //!
 //! The path of a source file resembles the URL path: `http/ns/instance.rs` handles `/v1/ns/instance`.
 
-pub mod actuator;
+pub(crate) mod actuator;
 mod answered;
-pub mod auth;
+pub(crate) mod auth;
 mod availability;
 pub(crate) mod backup;
-pub mod body;
-pub mod call;
+pub(crate) mod body;
+pub(crate) mod call;
 mod change;
-pub mod console;
-pub mod core;
+pub(crate) mod console;
+pub(crate) mod core;
 mod cors;
-pub mod cs;
-pub mod discovery;
+pub(crate) mod cs;
+pub(crate) mod discovery;
 mod forward;
 mod gzip;
-pub mod hold;
+pub(crate) mod hold;
 mod inventory;
 pub(crate) mod journal;
 mod like_2;
 mod long_line;
-pub mod ns;
+pub(crate) mod ns;
 mod outgoing;
 mod paging;
-pub mod params;
-pub mod path;
+pub(crate) mod params;
+pub(crate) mod path;
 mod percent;
 mod proxied;
-pub mod reply;
-pub mod router;
-pub mod routes;
-pub mod server;
+pub(crate) mod reply;
+pub(crate) mod router;
+pub(crate) mod routes;
+pub(crate) mod server;
 mod sources;
 mod spelling;
-pub mod v2;
-pub mod v3;
+pub(crate) mod v2;
+pub(crate) mod v3;
 
 #[cfg(test)]
 pub(crate) mod world;

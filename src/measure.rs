@@ -7,7 +7,7 @@
 //! | [`bench`](mod@bench) | `nacre bench` starts nodes itself, and measures what persistence costs |
 //! | [`loadgen`] | the load generator of all three, with a faster client than [`client`](crate::client) |
 
-pub mod bench;
-pub mod drill;
-pub mod load;
+pub(crate) mod bench;
+pub(crate) mod drill;
+pub(crate) mod load;
 pub(crate) mod loadgen;

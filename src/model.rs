@@ -8,17 +8,17 @@
 //! The types are plain data. They do no I/O and depend on no other module. Their names and default values are those of
 //! Nacos 1.4 (`spec/instance-api.md` 2, `spec/service-api.md` 1).
 
-pub mod account;
+pub(crate) mod account;
 pub(crate) mod address;
-pub mod age;
+pub(crate) mod age;
 pub(crate) mod check;
 pub(crate) mod client;
-pub mod clock;
-pub mod command;
-pub mod configuration;
+pub(crate) mod clock;
+pub(crate) mod command;
+pub(crate) mod configuration;
 mod durability;
 pub(crate) mod encoding;
-pub mod fact;
+pub(crate) mod fact;
 pub(crate) mod fault;
 #[cfg(test)]
 pub(crate) mod fixtures;
@@ -26,25 +26,25 @@ pub(crate) mod format;
 pub(crate) mod journal;
 pub(crate) mod kind;
 pub(crate) mod labels;
-pub mod lifetime;
-pub mod member;
+pub(crate) mod lifetime;
+pub(crate) mod member;
 mod metadata;
 pub(crate) mod minimum;
 pub(crate) mod mutes;
 pub(crate) mod overrides;
-pub mod parts;
+pub(crate) mod parts;
 pub(crate) mod pattern;
 pub(crate) mod pem;
 pub(crate) mod plural;
 pub(crate) mod rejection;
-pub mod release;
-pub mod restart;
+pub(crate) mod release;
+pub(crate) mod restart;
 pub(crate) mod return_time;
 pub(crate) mod secret;
-pub mod settings;
-pub mod status;
+pub(crate) mod settings;
+pub(crate) mod status;
 pub(crate) mod stored;
-pub mod subscription;
+pub(crate) mod subscription;
 pub(crate) mod swing;
 pub(crate) mod table;
 pub(crate) mod tie;
@@ -58,7 +58,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use configuration::{Record, RecordKey};
-pub use durability::{Durability, OnFailure};
+pub use durability::Durability;
+pub(crate) use durability::OnFailure;
 use fact::Version;
 use lifetime::Lifetime;
 pub use metadata::Metadata;
@@ -66,15 +67,15 @@ pub(crate) use metadata::Text;
 use subscription::{Subscription, SubscriptionKey};
 
 /// The namespace that is used if a request doesn't name one.
-pub const DEFAULT_NAMESPACE: &str = "public";
+pub(crate) const DEFAULT_NAMESPACE: &str = "public";
 /// The group that is used if a request names a service without a group.
-pub const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
+pub(crate) const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 /// The cluster that is used if a request for an instance doesn't name one.
-pub const DEFAULT_CLUSTER: &str = "DEFAULT";
+pub(crate) const DEFAULT_CLUSTER: &str = "DEFAULT";
 /// Separates the group from the plain name in a grouped service name, such as `DEFAULT_GROUP@@orders`.
-pub const GROUP_SEPARATOR: &str = "@@";
+pub(crate) const GROUP_SEPARATOR: &str = "@@";
 /// The application name that is shown for an instance that has none.
-pub const DEFAULT_APP: &str = "DEFAULT";
+pub(crate) const DEFAULT_APP: &str = "DEFAULT";
 
 /// Whether a client has told the name of its application, and not just sent its library's placeholder.
 pub(crate) fn is_app_name(text: &str) -> bool {
@@ -83,22 +84,22 @@ pub(crate) fn is_app_name(text: &str) -> bool {
 
 /// Largest size in bytes of one stored entry, such as an instance or a setting, including its key. Larger ones are
 /// refused.
-pub const MAX_ROW_BYTES: usize = 64 * 1024;
+pub(crate) const MAX_ROW_BYTES: usize = 64 * 1024;
 /// Metadata key for the interval in ms at which a client sends heartbeats.
-pub const BEAT_INTERVAL_KEY: &str = "preserved.heart.beat.interval";
+pub(crate) const BEAT_INTERVAL_KEY: &str = "preserved.heart.beat.interval";
 /// Metadata key for a timeout in ms. An ephemeral instance becomes unhealthy after this time without a heartbeat.
-pub const BEAT_TIMEOUT_KEY: &str = "preserved.heart.beat.timeout";
+pub(crate) const BEAT_TIMEOUT_KEY: &str = "preserved.heart.beat.timeout";
 /// Metadata key for a timeout in ms. An ephemeral instance is removed after this time without a heartbeat.
-pub const DELETE_TIMEOUT_KEY: &str = "preserved.ip.delete.timeout";
+pub(crate) const DELETE_TIMEOUT_KEY: &str = "preserved.ip.delete.timeout";
 /// Metadata key that selects how the `instanceId` is generated (`simple` or `snowflake`).
 pub const ID_GENERATOR_KEY: &str = "preserved.instance.id.generator";
 /// Time in ms without a heartbeat after which an ephemeral instance becomes unhealthy. Its metadata can set another
 /// time.
-pub const DEFAULT_BEAT_TIMEOUT_MS: u64 = 15_000;
+pub(crate) const DEFAULT_BEAT_TIMEOUT_MS: u64 = 15_000;
 /// Time in ms without a heartbeat after which an ephemeral instance is removed. Its metadata can set another time.
-pub const DEFAULT_DELETE_TIMEOUT_MS: u64 = 30_000;
+pub(crate) const DEFAULT_DELETE_TIMEOUT_MS: u64 = 30_000;
 /// Interval in ms at which a client sends heartbeats. The metadata of its instance can set another interval.
-pub const DEFAULT_BEAT_INTERVAL_MS: u64 = 5_000;
+pub(crate) const DEFAULT_BEAT_INTERVAL_MS: u64 = 5_000;
 
 /// Identifies a service by its namespace and its grouped name (`group@@name`).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -116,18 +117,18 @@ impl ServiceKey {
     }
 
     /// Returns the group, which is the part of the name before the first `@@`.
-    pub fn group(&self) -> &str {
+    pub(crate) fn group(&self) -> &str {
         group_end(&self.name).and_then(|end| self.name.get(..end)).unwrap_or(&self.name)
     }
 
     /// Returns the name without its group. For the odd name `a@@b@@c` the result is `b`, as in Nacos.
-    pub fn plain_name(&self) -> &str {
+    pub(crate) fn plain_name(&self) -> &str {
         plain_name(&self.name)
     }
 }
 
 /// Returns the part of a service name after the group, or the whole name if it has no group.
-pub fn plain_name(grouped: &str) -> &str {
+pub(crate) fn plain_name(grouped: &str) -> &str {
     let Some(rest) = group_end(grouped).and_then(|end| grouped.get(end + GROUP_SEPARATOR.len()..)) else {
         return grouped;
     };
@@ -138,7 +139,7 @@ pub fn plain_name(grouped: &str) -> &str {
 ///
 /// This function is called for every beat and for every name in a list of services. One of two neighbouring `@` has an odd
 /// position, and on such short texts looking only there is faster than `str::find`.
-pub fn group_end(name: &str) -> Option<usize> {
+pub(crate) fn group_end(name: &str) -> Option<usize> {
     let (bytes, mut at) = (name.as_bytes(), 1);
     loop {
         if *bytes.get(at)? == b'@' {
@@ -183,7 +184,7 @@ pub struct InstanceKey {
 impl InstanceKey {
     /// Formats the key as Nacos does in its answers: `ip:port:unknown:cluster`. The port is left out if it is 0 or
     /// negative. `unknown` is a fixed word.
-    pub fn printed(&self) -> String {
+    pub(crate) fn printed(&self) -> String {
         if self.port > 0 {
             format!("{}:{}:unknown:{}", self.ip, self.port, self.cluster)
         } else {
@@ -252,7 +253,7 @@ impl Default for Instance {
 impl Instance {
     /// Creates a tombstone, which is the record of a removed instance. Nodes compare `version` with their own copies of
     /// the instance to find out whether the removal is newer.
-    pub fn tombstone(version: Version) -> Self {
+    pub(crate) fn tombstone(version: Version) -> Self {
         Self { metadata: None, removed: true, version, ..Self::default() }
     }
 
@@ -275,7 +276,7 @@ impl Instance {
     }
 
     /// Returns after how many ms without a sign of life this instance becomes unhealthy.
-    pub fn beat_timeout_ms(&self) -> u64 {
+    pub(crate) fn beat_timeout_ms(&self) -> u64 {
         if let Some(client) = self.connected_client() {
             return client.return_ms.into();
         }
@@ -283,7 +284,7 @@ impl Instance {
     }
 
     /// Returns after how many ms without a sign of life this instance is removed.
-    pub fn delete_timeout_ms(&self) -> u64 {
+    pub(crate) fn delete_timeout_ms(&self) -> u64 {
         if let Some(client) = self.connected_client() {
             return client.return_ms.into();
         }
@@ -293,7 +294,7 @@ impl Instance {
     /// Returns the interval in ms at which the client should send heartbeats. The result is `None` if the metadata
     /// don't contain an interval. If the metadata contain a value that is not a number, the result is the default
     /// interval.
-    pub fn beat_interval_ms(&self) -> Option<u64> {
+    pub(crate) fn beat_interval_ms(&self) -> Option<u64> {
         self.metadata.as_ref()?.get(BEAT_INTERVAL_KEY)?;
         Some(self.reserved_ms(BEAT_INTERVAL_KEY).unwrap_or(DEFAULT_BEAT_INTERVAL_MS))
     }
@@ -347,14 +348,14 @@ impl ServiceSettings {
     /// number of healthy instances, and `all` is the number of all instances.
     ///
     /// The division is done with 32-bit floats because Nacos does so: 3 of 5 then counts as exactly 0.6.
-    pub fn is_protected(&self, healthy: usize, all: usize) -> bool {
+    pub(crate) fn is_protected(&self, healthy: usize, all: usize) -> bool {
         healthy as f32 / all as f32 <= self.protect_threshold
     }
 }
 
 /// Clients get this text instead of the MySQL password of a health checker. If a client sends the text back as the
 /// password, the stored password is kept. (Nacos itself shows the password to everybody.)
-pub const MASKED_PASSWORD: &str = "******";
+pub(crate) const MASKED_PASSWORD: &str = "******";
 
 /// How nacre checks whether the persistent instances of a cluster are healthy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -431,7 +432,7 @@ pub enum Row {
 /// The key of a [`Row`]. If two rows have the same key, the later row replaces the earlier one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[allow(missing_docs, reason = "the variants are those of Row, in the same order")]
-pub enum RowKey {
+pub(crate) enum RowKey {
     Instance(InstanceKey),
     Service(ServiceKey),
     Cluster(ClusterKey),
@@ -442,7 +443,7 @@ pub enum RowKey {
 
 impl Row {
     /// Returns the key of this row.
-    pub fn key(&self) -> RowKey {
+    pub(crate) fn key(&self) -> RowKey {
         match self {
             Row::Instance(key, _) => RowKey::Instance(key.clone()),
             Row::Service(key, _) => RowKey::Service(key.clone()),

@@ -8,13 +8,13 @@
 //! No client may shut out the others. When a resource runs out, the address that uses most of it gives some back.
 
 pub(crate) mod budget;
-pub mod conn;
+pub(crate) mod conn;
 pub(crate) mod connections;
 pub(crate) mod entrances;
 pub(crate) mod faulty;
 mod greeting;
 pub(crate) mod proxy;
-pub mod server;
-pub mod tls;
+pub(crate) mod server;
+pub(crate) mod tls;
 pub(crate) mod turns;
-pub mod work_queue;
+pub(crate) mod work_queue;

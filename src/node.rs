@@ -48,7 +48,7 @@ use std::thread;
 use std::time::Duration;
 
 pub(crate) use kit::{Controls, VERBS, Verb};
-pub use new_password::check_user;
+pub(crate) use new_password::check_user;
 pub(crate) use new_password::leave_password;
 pub use options::Options;
 pub(crate) use parts::Parts;
@@ -56,7 +56,7 @@ pub(crate) use reload::Reloader;
 pub(crate) use serve::{Addresses, Serving};
 use tokio::sync::oneshot;
 
-pub use crate::consensus::{check_format, go_on_alone};
+pub(crate) use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::settings::Config;
 use crate::store;

@@ -28,23 +28,23 @@
 //! the subscriptions are stored later.
 
 pub(crate) mod audience;
-pub mod costs;
+pub(crate) mod costs;
 mod deaf;
 mod deliveries;
-pub mod list;
+pub(crate) mod list;
 pub(crate) mod listeners;
-pub mod packet;
-pub mod pushable;
-pub mod sender;
-pub mod socket;
-pub mod state;
-pub mod streams;
-pub mod subscriptions;
+pub(crate) mod packet;
+pub(crate) mod pushable;
+pub(crate) mod sender;
+pub(crate) mod socket;
+pub(crate) mod state;
+pub(crate) mod streams;
+pub(crate) mod subscriptions;
 #[cfg(test)]
 mod tests;
-pub mod throttle;
-pub mod unacknowledged;
-pub mod unstored;
+pub(crate) mod throttle;
+pub(crate) mod unacknowledged;
+pub(crate) mod unstored;
 pub(crate) mod watches;
 
 use std::any::Any;
@@ -64,8 +64,8 @@ use crate::model::settings::Switches;
 use crate::model::subscription::{Subscription, SubscriptionKey};
 use crate::registry::Change;
 use crate::wire::push::Subscriber;
-pub use costs::Costs;
-pub use sender::Sender;
+pub(crate) use costs::Costs;
+pub(crate) use sender::Sender;
 use state::{Counters, State};
 use streams::Streams;
 use subscriptions::{MAX_OF_SOURCE, MAX_TOTAL, NewSubscription, SubscriberKey};
@@ -85,13 +85,13 @@ pub(crate) type Gate = Box<dyn Fn(&ServiceKey, Option<&Proof>) -> bool + Send>;
 
 /// Returns after how many ms a silent client loses its subscription. The time begins again whenever the client asks for
 /// the list of instances or acknowledges a datagram.
-pub fn life_ms(switches: &Switches) -> u64 {
+pub(crate) fn life_ms(switches: &Switches) -> u64 {
     u64::try_from(switches.default_push_cache_millis).unwrap_or_default().max(LEAST_LIFE_MS)
 }
 
 /// The subscribers of all services, and the datagrams that they have not acknowledged yet. Clones share the same state.
 #[derive(Clone)]
-pub struct Push(Arc<Shared>);
+pub(crate) struct Push(Arc<Shared>);
 
 struct Shared {
     state: Mutex<State>,
@@ -116,7 +116,7 @@ struct Shared {
 /// A client subscribes to a service when it asks for the list of instances. These are the parts of its request that
 /// matter for the subscription.
 #[derive(Debug, Clone, Copy)]
-pub struct SubscribeRequest<'a> {
+pub(crate) struct SubscribeRequest<'a> {
     /// The parameter `clientIP`, the address to which datagrams should be sent. It is empty if the client didn't send
     /// it.
     pub client_ip: &'a str,
@@ -137,7 +137,7 @@ pub struct SubscribeRequest<'a> {
 impl Push {
     /// Creates a `Push` without subscribers. A client may ask this node to send datagrams to another IP address than
     /// its own, but only to addresses in the networks `allow_client_ip`.
-    pub fn new(clock: AwakeClock, allow_client_ip: Vec<IpNet>) -> Self {
+    pub(crate) fn new(clock: AwakeClock, allow_client_ip: Vec<IpNet>) -> Self {
         Self(Arc::new(Shared {
             state: Mutex::default(),
             streams: Streams::default(),
@@ -155,7 +155,7 @@ impl Push {
     /// Clients are notified of changed services by UDP datagrams. A client may ask this node to send them to another IP
     /// address than its own. This method sets the networks in which such an address must be. Existing subscriptions
     /// keep their destinations.
-    pub fn set_allow_client_ip(&self, networks: Vec<IpNet>) {
+    pub(crate) fn set_allow_client_ip(&self, networks: Vec<IpNet>) {
         *self.0.allow_client_ip.write() = networks;
     }
 
@@ -196,7 +196,7 @@ impl Push {
     /// Restores the subscriptions that were stored on disk before a restart, and returns how many were restored. Their
     /// full lifetime begins again. A subscription is deleted from disk instead if there are too many of them, or if
     /// datagrams may no longer be sent to its address. Call this method before any client subscribes.
-    pub fn restore(&self, stored: Vec<(SubscriptionKey, Arc<Subscription>)>) -> usize {
+    pub(crate) fn restore(&self, stored: Vec<(SubscriptionKey, Arc<Subscription>)>) -> usize {
         let now_ms = self.now_ms();
         let mut state = self.state();
         for (key, subscription) in stored {
@@ -212,7 +212,7 @@ impl Push {
     }
 
     /// Ends subscriptions that were stored before a restart but are too old to continue. They are removed from disk.
-    pub fn forget(&self, stored: Vec<(SubscriptionKey, Arc<Subscription>)>) {
+    pub(crate) fn forget(&self, stored: Vec<(SubscriptionKey, Arc<Subscription>)>) {
         let mut state = self.state();
         stored.into_iter().for_each(|(key, _)| state.subscriptions.forget(key));
     }
@@ -237,7 +237,7 @@ impl Push {
     }
 
     /// The subscribers that keep a connection open and are notified through it.
-    pub fn streams(&self) -> &Streams {
+    pub(crate) fn streams(&self) -> &Streams {
         &self.0.streams
     }
 
@@ -252,7 +252,7 @@ impl Push {
     }
 
     /// Notes which services have changed, and wakes the threads that notify their subscribers (`spec/push.md` 2).
-    pub fn note(&self, changes: &[Change]) {
+    pub(crate) fn note(&self, changes: &[Change]) {
         self.0.streams.note(changes);
         self.0.listeners.note(changes);
         self.0.watchers.note(changes);
@@ -287,7 +287,7 @@ impl Push {
     /// Finds the subscribers of services in a namespace. Only those services count whose group contains the text
     /// `group` and whose name contains the text `plain_name`. The order of the subscribers is always the same, so the
     /// API can show them page by page (`spec/service-api.md` 2.7).
-    pub fn subscribers(&self, namespace: &str, group: &str, plain_name: &str) -> Vec<Subscriber> {
+    pub(crate) fn subscribers(&self, namespace: &str, group: &str, plain_name: &str) -> Vec<Subscriber> {
         let state = self.state();
         let wanted = |service: &ServiceKey| {
             *service.namespace == *namespace
@@ -329,7 +329,7 @@ impl Push {
     }
 
     /// Returns all services that have subscriptions, each with the number of its subscribers over UDP and gRPC.
-    pub fn counts(&self) -> Vec<(ServiceKey, usize)> {
+    pub(crate) fn counts(&self) -> Vec<(ServiceKey, usize)> {
         let mut counts = self.0.streams.counts();
         let of_udp = self.state().subscriptions.counts();
         for (service, count) in of_udp {
@@ -354,34 +354,34 @@ impl Push {
     }
 
     /// Returns the numbers that the API and the metrics show about pushes. Only `subscriptions` leaves out gRPC.
-    pub fn counters(&self) -> Counters {
+    pub(crate) fn counters(&self) -> Counters {
         self.0.streams.deliveries.counters_with(self.state().counters())
     }
 
     /// Returns how long subscribers took to acknowledge pushes in the last complete period of 15 s.
-    pub fn costs(&self) -> Costs {
+    pub(crate) fn costs(&self) -> Costs {
         self.0.streams.deliveries.costs_with(&self.state().periods)
     }
 
     /// Number of subscriptions. Expired subscriptions count until they are removed.
-    pub fn subscription_count(&self) -> usize {
+    pub(crate) fn subscription_count(&self) -> usize {
         self.0.count.load(Ordering::Relaxed)
     }
 
     /// Number of services that have at least one subscriber.
-    pub fn services_subscribed(&self) -> usize {
+    pub(crate) fn services_subscribed(&self) -> usize {
         self.counts().len()
     }
 
     /// Returns the JSON texts of datagrams that subscribers still have to acknowledge. There are at most 100 texts. A
     /// text that was sent to several subscribers occurs only once.
-    pub fn awaited(&self) -> Vec<String> {
+    pub(crate) fn awaited(&self) -> Vec<String> {
         let awaited = self.state().awaited(MAX_SHOWN);
         awaited.iter().map(|bytes| packet::decode(bytes, MAX_SHOWN_BYTES)).collect()
     }
 
     /// Stops waiting for subscribers to acknowledge datagrams, so that no datagram is sent a second time.
-    pub fn forget_awaited(&self) {
+    pub(crate) fn forget_awaited(&self) {
         self.state().forget_awaited();
     }
 

@@ -29,7 +29,7 @@ mod change;
 mod cluster;
 mod configurations;
 mod dated;
-pub mod digest;
+pub(crate) mod digest;
 mod hearing;
 mod held;
 pub(crate) mod isolation;
@@ -54,26 +54,30 @@ mod subscriptions;
 pub(crate) mod unchecked;
 mod unlisted;
 
-pub use change::{Before, Change};
-pub use cluster::{CheckTimes, ClusterEntry};
+pub(crate) use change::Before;
+pub use change::Change;
+pub(crate) use cluster::{CheckTimes, ClusterEntry};
 pub(crate) use configurations::{Configurations, Usage};
 pub(crate) use dated::DatedList;
-pub use digest::fingerprint;
+pub(crate) use digest::fingerprint;
 pub(crate) use hearing::Cut;
 pub use leases::PulseResult;
 pub(crate) use listing::{Listed, Listing};
-pub use lists::{ListForm, ListKey, ServiceView};
+pub(crate) use lists::ServiceView;
+pub use lists::{ListForm, ListKey};
 pub(crate) use loader::{Loader, Rest};
-pub use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
+pub(crate) use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
-pub use namespace::Namespace;
+pub(crate) use namespace::Namespace;
 pub(crate) use protection::Protection;
 pub use rows::RowCursor;
-pub use service::{Counts, EXPIRY_GRACE_MS, Service};
-pub use settings::Settings;
-pub use slot::{Arrival, Slot};
-pub use subscriptions::Subscriptions;
-pub use unlisted::Unlisted;
+pub use service::Service;
+pub(crate) use service::{Counts, EXPIRY_GRACE_MS};
+pub(crate) use settings::Settings;
+pub(crate) use slot::Arrival;
+pub use slot::Slot;
+pub(crate) use subscriptions::Subscriptions;
+pub(crate) use unlisted::Unlisted;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -160,22 +164,22 @@ impl Registry {
     /// Makes sure that no list of instances shows a `lastRefTime` before `floor_ms` (Unix ms). Clients ignore a list
     /// whose `lastRefTime` is older than that of the list they have. So the time must not go back at a restart, even if
     /// somebody set the wall clock back (`spec/clients.md` 1, row 20).
-    pub fn raise_ref_floor(&self, floor_ms: u64) {
+    pub(crate) fn raise_ref_floor(&self, floor_ms: u64) {
         self.ref_floor_ms.fetch_max(floor_ms, Ordering::Relaxed);
     }
 
     /// Returns the earliest `lastRefTime` that a list of instances may show, in Unix ms.
-    pub fn ref_floor_ms(&self) -> u64 {
+    pub(crate) fn ref_floor_ms(&self) -> u64 {
         self.ref_floor_ms.load(Ordering::Relaxed)
     }
 
     /// What operators have set for the whole cluster.
-    pub fn settings(&self) -> &Settings {
+    pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
 
     /// The clients that want a UDP message when a service changes, as they are stored on disk.
-    pub fn subscriptions(&self) -> &Subscriptions {
+    pub(crate) fn subscriptions(&self) -> &Subscriptions {
         &self.subscriptions
     }
 
@@ -243,7 +247,7 @@ impl Registry {
     }
 
     /// Finds a service by the id of its namespace and by its name, which contains the group (`group@@name`).
-    pub fn service(&self, namespace: &str, name: &str) -> Option<Arc<Service>> {
+    pub(crate) fn service(&self, namespace: &str, name: &str) -> Option<Arc<Service>> {
         self.namespaces.read().get(namespace)?.service(name)
     }
 
@@ -265,12 +269,12 @@ impl Registry {
     }
 
     /// All namespaces that have a service, in order of their ids.
-    pub fn namespaces(&self) -> Vec<Arc<Namespace>> {
+    pub(crate) fn namespaces(&self) -> Vec<Arc<Namespace>> {
         self.namespaces.read().values().cloned().collect()
     }
 
     /// Finds a namespace by its id. A namespace without services is not found.
-    pub fn namespace(&self, name: &str) -> Option<Arc<Namespace>> {
+    pub(crate) fn namespace(&self, name: &str) -> Option<Arc<Namespace>> {
         self.namespaces.read().get(name).cloned()
     }
 
@@ -286,7 +290,7 @@ impl Registry {
 
     /// Counts the services for which `keep` returns `true`, and the instances in them. `keep` gets the name of a
     /// service with its group, for example `DEFAULT_GROUP@@orders`. This method looks at every service.
-    pub fn tally(&self, keep: impl Fn(&str) -> bool) -> (usize, usize) {
+    pub(crate) fn tally(&self, keep: impl Fn(&str) -> bool) -> (usize, usize) {
         let services = self.services();
         let kept = services.iter().filter(|service| keep(&service.key().name));
         kept.fold((0, 0), |(services, instances), service| (services + 1, instances + service.len()))
@@ -318,7 +322,7 @@ impl Registry {
 
     /// Returns the data that are equal on all members of a cluster, because Raft replicates them: settings,
     /// persistent instances and configurations.
-    pub fn agreed_rows(&self) -> Vec<Row> {
+    pub(crate) fn agreed_rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for table in Table::with_rows(RowKind::is_agreed) {
             match table {
@@ -340,7 +344,7 @@ impl Registry {
     }
 
     /// Returns the service with this key. A missing service is created with default settings, which are not stored.
-    pub fn ensure_service(&self, key: &ServiceKey) -> Arc<Service> {
+    pub(crate) fn ensure_service(&self, key: &ServiceKey) -> Arc<Service> {
         if let Some(service) = self.find_service(key) {
             return service;
         }
@@ -398,7 +402,7 @@ impl Registry {
 
     /// Since when clients have been able to reach this node without a break. Earlier, the process had not been started,
     /// was suspended or accepted no connections.
-    pub fn silent_since_ms(&self) -> u64 {
+    pub(crate) fn silent_since_ms(&self) -> u64 {
         self.hearing.unbroken_since_ms()
     }
 
@@ -411,7 +415,7 @@ impl Registry {
 
     /// Whether the client of an instance has given a sign of life since this process began. Heartbeats count no matter
     /// whether they reached this node or another member of the cluster.
-    pub fn is_heard(&self, service: &Service, slot: &Slot) -> bool {
+    pub(crate) fn is_heard(&self, service: &Service, slot: &Slot) -> bool {
         let heard_ms = service.heard_ms(slot);
         heard_ms > 0 && heard_ms >= self.began_ms.load(Ordering::Relaxed)
     }
@@ -452,7 +456,7 @@ impl Registry {
 
     /// Applies a row like [`apply`](Self::apply), but without looking up the instance again. `found` is the result of
     /// an earlier look-up.
-    pub fn apply_found(&self, row: Row, found: Lookup, now_ms: u64, renew: bool) -> Option<Change> {
+    pub(crate) fn apply_found(&self, row: Row, found: Lookup, now_ms: u64, renew: bool) -> Option<Change> {
         if matches!(&row, Row::Instance(_, Some(instance)) if instance.layers().is_some()) {
             self.are_layers_used.store(true, Ordering::Relaxed);
         }
@@ -544,7 +548,7 @@ impl Registry {
 
     /// Removes the clusters in `names` from a service. A cluster stays if it has an instance or settings by now. The
     /// removed clusters existed only in memory, so nothing has to be changed on disk.
-    pub fn remove_idle_clusters(&self, key: &ServiceKey, names: &HashSet<Arc<str>>) {
+    pub(crate) fn remove_idle_clusters(&self, key: &ServiceKey, names: &HashSet<Arc<str>>) {
         if let Some(service) = self.find_service(key) {
             service.remove_idle_clusters(names);
         }
@@ -553,7 +557,7 @@ impl Registry {
     /// Removes all services and clusters that have neither instances nor settings. Reading the log on disk leaves many
     /// of them behind: the entry of a new instance also creates its service and its cluster, but the entry that removes
     /// the instance doesn't remove them.
-    pub fn remove_idle(&self) {
+    pub(crate) fn remove_idle(&self) {
         for service in self.services() {
             let idle = service.idle_clusters();
             if !idle.is_empty() {

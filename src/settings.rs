@@ -53,24 +53,28 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-pub use auth::{AuthSettings, Secret, TOKEN_KEY};
-pub use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
-pub use diff::{Diff, diff};
+pub(crate) use auth::{AuthSettings, Secret, TOKEN_KEY};
+pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
+pub(crate) use diff::{Diff, diff};
 pub use flags::Flags;
 use groups::{ApiSettings, CheckSettings, ServerProperties, WaitSettings};
-pub use groups::{CommitLimits, GrpcPort, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, StoreSettings};
+pub(crate) use groups::{
+    CommitLimits, GrpcPort, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, StoreSettings,
+};
 pub(crate) use groups::{ConfigurationSettings, V1Like};
 use ipnet::IpNet;
 pub(crate) use journal::{JournalSettings, NotifySettings, Receiver};
-pub use keys::{Key, keys};
-pub use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
-pub use members::{Member, parse as parse_members, read_file as read_members};
-pub use metrics::MetricsSettings;
+pub(crate) use keys::Key;
+pub use keys::keys;
+pub(crate) use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
+pub(crate) use members::Member;
+pub(crate) use members::{parse as parse_members, read_file as read_members};
+pub(crate) use metrics::MetricsSettings;
 pub(crate) use parsed::{AddedSettings, Parsed};
 pub use properties::read_password;
 use sources::Sources;
-pub use sources::{Setting, Source};
-pub use template::write_template;
+pub(crate) use sources::{Setting, Source};
+pub(crate) use template::write_template;
 pub use tls::TlsSettings;
 pub(crate) use tls::{MemberTlsSettings, read_again as read_tls_again};
 
@@ -91,28 +95,28 @@ pub struct Config {
     /// TCP port for clients that use gRPC.
     pub grpc_port: GrpcPort,
     /// IP address to listen on; `None` to listen on all addresses.
-    pub bind: Option<IpAddr>,
+    pub(crate) bind: Option<IpAddr>,
     /// Prefix of all paths, such as `/nacos`; blank for none.
     pub context_path: String,
     /// IP address or host name by which other nodes know this one; `None` to find it out at the start.
     pub ip: Option<String>,
     /// The value of the property `nacos.functionMode`, or `None` when it is not set. The node only shows it
     /// in its API.
-    pub function_mode: Option<&'static str>,
+    pub(crate) function_mode: Option<&'static str>,
     /// Whether the node runs alone, that is, without other members of a cluster.
     pub standalone: bool,
     /// The members of the cluster. This node may be in the list or not. The list is empty when the node runs alone. It
     /// is also empty when the node gets the members from an HTTP server, because it asks that server later.
     pub members: Vec<Member>,
     /// Where the list of members comes from.
-    pub named_by: NamedBy,
+    pub(crate) named_by: NamedBy,
     /// The HTTP server that the node asks for the members of the cluster. It is only used if `named_by` is
     /// [`NamedBy::AddressServer`].
-    pub address_server: AddressServer,
+    pub(crate) address_server: AddressServer,
     /// How the members of the cluster send their data to each other.
     pub cluster: ClusterSettings,
     /// Settings of Raft, the protocol that keeps persistent data equal on all members of the cluster.
-    pub raft: RaftSettings,
+    pub(crate) raft: RaftSettings,
     /// How clients and other nodes of the cluster prove who they are.
     pub auth: AuthSettings,
     /// How the store on disk is written.
@@ -126,14 +130,14 @@ pub struct Config {
     /// Networks to which a client may direct its pushes (messages about changed services). A client can name the
     /// address for its pushes in the parameter `clientIP`. The node only uses this address if it is in one of these
     /// networks. Otherwise it sends the pushes to the address that the request came from.
-    pub push_allow_client_ip: Vec<IpNet>,
+    pub(crate) push_allow_client_ip: Vec<IpNet>,
     /// Limits for changes that wait to be written to disk.
     pub commit: CommitLimits,
     /// Whether the node removes instances whose heartbeats have stopped, and when it removes services without
     /// instances.
     pub naming: NamingSettings,
     /// Which pages with metrics the node serves, and on which ports.
-    pub metrics: MetricsSettings,
+    pub(crate) metrics: MetricsSettings,
     /// What is logged, and where.
     pub log: LogSettings,
     /// Every property with its value and the place where it was set.
@@ -146,7 +150,7 @@ pub struct Config {
 }
 
 /// Returns the environment variables of this process. Bytes that are not UTF-8 are replaced.
-pub fn environment() -> impl Iterator<Item = (String, String)> {
+pub(crate) fn environment() -> impl Iterator<Item = (String, String)> {
     let text = |value: OsString| value.to_string_lossy().into_owned();
     std::env::vars_os().map(move |(name, value)| (text(name), text(value)))
 }
@@ -243,7 +247,7 @@ impl Config {
     /// restart keep their old values. Afterwards, [`diff()`] only finds these properties.
     ///
     /// This function changes the fields `settings`, `members`, `named_by` and `tls`. All other fields stay as they are.
-    pub fn take_live(&mut self, later: Config) {
+    pub(crate) fn take_live(&mut self, later: Config) {
         self.tls = later.tls.clone();
         let is_live: Vec<bool> = later.settings.iter().map(|new| diff::is_live(new.key, self, &later)).collect();
         for ((setting, new), _) in
@@ -259,12 +263,12 @@ impl Config {
 
     /// Returns whether `member` is this node. This only compares the names and addresses in the configuration, without
     /// a DNS lookup. So it doesn't recognize every name of the node.
-    pub fn is_own(&self, member: &Member) -> bool {
+    pub(crate) fn is_own(&self, member: &Member) -> bool {
         member.is_own(self.ip.as_deref(), self.bind, self.port)
     }
 
     /// Returns the path of the folder `conf`, which contains the configuration files of this node.
-    pub fn conf_dir(&self) -> PathBuf {
+    pub(crate) fn conf_dir(&self) -> PathBuf {
         self.home.join("conf")
     }
 }

@@ -41,7 +41,7 @@
 
 mod alive;
 pub(crate) mod budget;
-pub mod codec;
+pub(crate) mod codec;
 pub(crate) mod datadir;
 mod decoded;
 mod error;
@@ -53,7 +53,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_key;
-pub mod tools;
+pub(crate) mod tools;
 pub(crate) mod upgrade;
 mod wal;
 
@@ -74,13 +74,14 @@ use wal::replay::Replay;
 
 pub use crate::model::restart::RestoreReport;
 pub(crate) use alive::{Ending, MAX_REST_MS};
-pub use codec::check_size;
+pub(crate) use codec::check_size;
 pub(crate) use datadir::lock::is_locked;
 pub(crate) use datadir::utc;
 pub(crate) use decoded::Decoded;
 pub(crate) use error::StoreError;
-pub use options::{COMPACT_FACTOR, COMPACT_MIN_BYTES, Options};
-pub use report::{Progress, StoreStats};
+pub(crate) use options::COMPACT_FACTOR;
+pub use options::{COMPACT_MIN_BYTES, Options};
+pub(crate) use report::{Progress, StoreStats};
 pub(crate) use wal::of_later_level;
 pub(crate) use wal::sled::wait_until_closed;
 
@@ -350,7 +351,7 @@ impl Store {
     ///
     /// # Errors
     /// [`Error::Limit`] when a row is too large. None of `rows` is added then.
-    pub fn append_later<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
+    pub(crate) fn append_later<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<()> {
         let Some(disk) = &mut self.disk else { return Ok(()) };
         let before = disk.pending.rows();
         disk.add_pending(rows)?;
@@ -362,7 +363,7 @@ impl Store {
     }
 
     /// Stores by how many ms the cluster clock is ahead of the system clock, so that the next start goes on from there.
-    pub fn note_ahead(&mut self, ahead_ms: u64) {
+    pub(crate) fn note_ahead(&mut self, ahead_ms: u64) {
         if let Some(disk) = self.disk.as_mut().filter(|disk| !disk.is_down) {
             disk.log.note_ahead(ahead_ms);
         }

@@ -14,18 +14,18 @@
 //! of the machine and of this process from Linux ([`host`], [`process`]). [`page`] writes the text that Prometheus
 //! reads.
 
-pub mod access;
+pub(crate) mod access;
 mod category;
-pub mod daily;
-pub mod histogram;
-pub mod history;
-pub mod host;
-pub mod levels;
+pub(crate) mod daily;
+pub(crate) mod histogram;
+pub(crate) mod history;
+pub(crate) mod host;
+pub(crate) mod levels;
 mod limit;
-pub mod page;
-pub mod performance;
-pub mod process;
-pub mod progress;
+pub(crate) mod page;
+pub(crate) mod performance;
+pub(crate) mod process;
+pub(crate) mod progress;
 mod reports;
 mod rolling;
 pub(crate) mod slow;
@@ -61,7 +61,7 @@ use writer::{FileLines, FileThread};
 /// The threads that write the log of this process. Call [`stop`](Logging::stop) before the process ends, so that no
 /// line is lost.
 #[must_use]
-pub struct Logging {
+pub(crate) struct Logging {
     reports: JoinHandle<Reports>,
     stop_reports: Sender<()>,
     files: Option<FileThread>,
@@ -71,7 +71,7 @@ pub struct Logging {
 impl Logging {
     /// Writes all log lines that are still waiting, and reports how many lines were lost. Lines that are logged later
     /// are ignored.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         drop(self.stop_reports);
         let reports = self.reports.join();
         if let Some(files) = self.files {
@@ -87,7 +87,7 @@ impl Logging {
 }
 
 /// Starts logging for the whole process: to standard error and, if configured, to log files.
-pub fn start(settings: &LogSettings) -> Result<Logging> {
+pub(crate) fn start(settings: &LogSettings) -> Result<Logging> {
     let start = Instant::now();
     let limiter = Arc::new(Limiter::new(Box::new(move || start.elapsed().as_millis() as u64)));
     let (console, console_guard) = writer::queue("console", io::stderr());

@@ -41,7 +41,7 @@ pub(crate) struct Failure {
 ///
 /// # Errors
 /// [`Error::Input`] if there is no receiver, and [`Error::Unavailable`] if it has not taken the message.
-pub fn send_test(config: &Config) -> Result<String> {
+pub(crate) fn send_test(config: &Config) -> Result<String> {
     let settings = Parsed::new(config.clone())?.added.notify;
     if settings.url.is_empty() {
         return Err(Error::Input("there is no receiver; name one in the property nacre.notify.url".into()));

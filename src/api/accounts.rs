@@ -25,7 +25,7 @@ use crate::model::settings::User;
 /// The path at which members exchange the keys that they lend each other.
 pub(crate) const KEYS_PATH: &str = "/v1/core/cluster/token-keys";
 /// The maximum length of the name of a user or role, in characters.
-pub const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
+pub(crate) const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
 /// passwords are accepted all the same.
 const MAX_PASSWORD_CHARS: usize = 512;

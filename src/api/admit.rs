@@ -30,7 +30,7 @@ pub(crate) const FORBIDDEN: &str = "authorization failed!";
 
 /// The proof that a request has been admitted, with what a use case must know about its caller and its arrival.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Admitted {
+pub(crate) struct Admitted {
     who: Who,
     area: Area,
     /// Whether the node is current for the request.

@@ -26,10 +26,10 @@ use crate::settings::Lookup;
 
 /// A function that returns the metrics of this node in the text format of Prometheus. It reads files and visits every
 /// registered instance. That takes a while, so it must not run on the threads that answer requests.
-pub type Collect = Arc<dyn Fn() -> Result<String> + Send + Sync>;
+pub(crate) type Collect = Arc<dyn Fn() -> Result<String> + Send + Sync>;
 
 /// The settings of `/actuator` on the main HTTP port. They say which parts of `/actuator` clients can read.
-pub struct Actuator {
+pub(crate) struct Actuator {
     /// Whether `/actuator/info` shows the version of nacre.
     pub info: bool,
     /// Whether `/actuator/prometheus` shows the metrics.
@@ -39,7 +39,7 @@ pub struct Actuator {
 }
 
 /// A request to change where this node reads the list of cluster members from.
-pub struct SwitchLookup {
+pub(crate) struct SwitchLookup {
     /// Where to read the list of members from now on: the file `cluster.conf` or an address server.
     pub to: Lookup,
     /// Receives the result of the change. If the node can't read the list of members from the new source, the result is
@@ -48,7 +48,7 @@ pub struct SwitchLookup {
 }
 
 /// The parts of this node that use cases work with.
-pub struct App {
+pub(crate) struct App {
     /// All services and their instances, in memory.
     pub registry: Arc<Registry>,
     /// Carries out commands, such as the registration of an instance. Every change to the store and the registry goes
@@ -115,7 +115,7 @@ impl App {
     ///
     /// # Errors
     /// Returns the errors of [`Commit::run`] and [`Consensus::run`].
-    pub async fn run(&self, command: Command) -> Result<Outcome> {
+    pub(crate) async fn run(&self, command: Command) -> Result<Outcome> {
         self.run_stamped(command, None).await
     }
 
@@ -124,7 +124,7 @@ impl App {
     ///
     /// # Errors
     /// Returns the errors of [`Commit::run_stamped`] and [`Consensus::run`].
-    pub async fn run_stamped(&self, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
+    pub(crate) async fn run_stamped(&self, command: Command, stamp: Option<Stamp>) -> Result<Outcome> {
         self.run_by(command, stamp, None).await
     }
 
@@ -151,13 +151,13 @@ impl App {
     /// Returns the status of this node, such as UP or DOWN (`spec/operator-api.md` 3). If an operator has set a status,
     /// returns that one. Otherwise the node is DOWN while it [can't serve clients yet](Self::obstacle), and UP after
     /// that. A broken store doesn't make the node DOWN, because clients can still read lists and send heartbeats.
-    pub fn status(&self, switches: &Switches) -> ServerStatus {
+    pub(crate) fn status(&self, switches: &Switches) -> ServerStatus {
         self.status_and_obstacle(switches).0
     }
 
     /// Returns the status of this node, and the reason why it can't serve clients yet, if there is one. Both are from
     /// the same moment.
-    pub fn status_and_obstacle(&self, switches: &Switches) -> (ServerStatus, Option<&'static str>) {
+    pub(crate) fn status_and_obstacle(&self, switches: &Switches) -> (ServerStatus, Option<&'static str>) {
         let obstacle = self.obstacle();
         let set_by_operator = switches.overridden_server_status.as_deref().and_then(ServerStatus::parse);
         let own = if obstacle.is_none() { ServerStatus::Up } else { ServerStatus::Down };
@@ -169,7 +169,7 @@ impl App {
     ///
     /// If an operator has set the status to DOWN, the node still counts as ready. Otherwise an orchestrator would take
     /// the node out of service, and the operator could no longer reach it to change the status back.
-    pub fn unready(&self) -> Option<String> {
+    pub(crate) fn unready(&self) -> Option<String> {
         self.own_unready().or_else(|| self.cluster_trouble()).or_else(|| self.missing_set_up())
     }
 
@@ -201,7 +201,7 @@ impl App {
     /// Returns why this node can't serve clients yet, for example because it has no data from the other members.
     /// Without a cluster, this is always `None`, because such a node only accepts connections after it has restored its
     /// data.
-    pub fn obstacle(&self) -> Option<&'static str> {
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
         let of_cluster = self.cluster.as_ref().and_then(|cluster| cluster.obstacle());
         of_cluster.or_else(|| self.consensus.as_ref().and_then(|group| group.obstacle()))
     }

@@ -11,7 +11,7 @@
 
 pub(crate) mod beats;
 pub(crate) mod connected;
-pub mod keeper;
+pub(crate) mod keeper;
 pub(crate) mod lists;
 mod meant;
 pub(crate) mod rejected;
@@ -305,7 +305,7 @@ fn checked_weight(asked: f64) -> Result<f64> {
 
 /// Returns an error if a weight is outside of the allowed range. This applies to registrations. A wrong weight in a
 /// heartbeat is corrected instead.
-pub fn check_weight(weight: f64) -> Result<()> {
+pub(crate) fn check_weight(weight: f64) -> Result<()> {
     if is_weight(weight) { Ok(()) } else { Err(Refusal::Weight.about(&format!("0.0 to {MAX_WEIGHT:.1}"))) }
 }
 
@@ -317,7 +317,7 @@ fn check_key(key: &InstanceKey) -> Result<()> {
 
 /// Returns an error if an instance is too large for the store. The store would refuse the instance too, but until then
 /// the instance would wait in a queue and take megabytes of memory.
-pub fn check_room(key: &InstanceKey, instance: &Instance) -> Result<()> {
+pub(crate) fn check_room(key: &InstanceKey, instance: &Instance) -> Result<()> {
     let names = [&key.service.namespace, &key.service.name, &key.cluster, &key.ip].map(|name| name.len());
     let pairs = instance.metadata.iter().flat_map(Metadata::iter).map(|(key, value)| key.len() + value.len());
     let bytes = names.into_iter().chain(pairs).sum::<usize>() + instance.app.as_deref().map_or(0, str::len);

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use parking_lot::RwLock;
 
 /// The current values of the settings for CORS and for the size of request bodies. They can change without a restart.
-pub struct LiveSettings {
+pub(crate) struct LiveSettings {
     /// The websites whose pages may call the API (CORS).
     origins: List,
     /// The host names under which browsers may use the node.
@@ -40,7 +40,7 @@ impl List {
 impl LiveSettings {
     /// Creates the settings. `origins` are the websites whose pages may call the API, and `*` stands for all websites.
     /// The other two values are the maximum sizes of request bodies from clients and from members of the cluster.
-    pub fn new(origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) -> Self {
+    pub(crate) fn new(origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) -> Self {
         Self {
             origins: List { has_names: AtomicBool::new(!origins.is_empty()), names: RwLock::new(origins.into()) },
             hosts: List::default(),
@@ -51,14 +51,14 @@ impl LiveSettings {
 
     /// Replaces the list of websites that may call the API, and the maximum sizes of request bodies. The new values
     /// apply to all requests that arrive from now on.
-    pub fn set(&self, origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) {
+    pub(crate) fn set(&self, origins: Vec<String>, max_body_bytes: usize, max_peer_body_bytes: usize) {
         self.origins.set(origins);
         self.max_body_bytes.store(max_body_bytes, Ordering::Relaxed);
         self.max_peer_body_bytes.store(max_peer_body_bytes, Ordering::Relaxed);
     }
 
     /// Returns the origins of the websites whose pages may call the API.
-    pub fn origins(&self) -> Origins {
+    pub(crate) fn origins(&self) -> Origins {
         Origins(self.origins.get())
     }
 
@@ -73,18 +73,18 @@ impl LiveSettings {
     }
 
     /// Returns the maximum size of a request body from a client, in bytes.
-    pub fn max_body_bytes(&self) -> usize {
+    pub(crate) fn max_body_bytes(&self) -> usize {
         self.max_body_bytes.load(Ordering::Relaxed)
     }
 
     /// Returns the maximum size of a request body from a member of the cluster, in bytes.
-    pub fn max_peer_body_bytes(&self) -> usize {
+    pub(crate) fn max_peer_body_bytes(&self) -> usize {
         self.max_peer_body_bytes.load(Ordering::Relaxed)
     }
 }
 
 /// The websites whose pages may call the API. `None` stands for an empty list.
-pub struct Origins(Option<Arc<[String]>>);
+pub(crate) struct Origins(Option<Arc<[String]>>);
 
 impl std::ops::Deref for Origins {
     type Target = [String];

@@ -1,6 +1,6 @@
 //! Keeps what a node knows about its own recent past. The console, the metrics and some answers of the API show it.
 
-pub mod events;
+pub(crate) mod events;
 pub(crate) mod summary;
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use events::Events;
 use summary::Summaries;
 
 /// What the node records for the web console: its last restart, and samples of its counters.
-pub struct Console {
+pub(crate) struct Console {
     /// What the node read from its disk when it started, and when it began to serve clients.
     pub restart: Restart,
     /// Counts the changes of services and instances.

@@ -170,7 +170,7 @@ fn cut(page_no: i64, page_size: i64, count: usize) -> Result<Range<usize>> {
 ///
 /// # Errors
 /// Returns [`Error::Input`] with a message that says what is wrong with the name.
-pub fn check_format(name: &str) -> Result<()> {
+pub(crate) fn check_format(name: &str) -> Result<()> {
     // This quick check accepts nearly all valid names: a group, then `@@`, then a name that doesn't begin with `@`.
     // Only the names that it doesn't accept need the slower check below.
     if group_end(name).is_some_and(|end| end > 0 && name.as_bytes().get(end + 2).is_some_and(|byte| *byte != b'@')) {

@@ -17,7 +17,7 @@ use crate::telemetry::page::Page;
 /// All status codes that nacre uses on its own. An operator can block a URL and choose any other code for its answers.
 pub(crate) const STATUSES: [u16; 10] = [200, 302, 400, 403, 404, 413, 429, 500, 501, 503];
 /// The value of the label `uri` for all requests that match no route.
-pub const UNMATCHED: &str = "/**";
+pub(crate) const UNMATCHED: &str = "/**";
 /// Requests that match no route are counted separately for each of these HTTP methods. All other methods count as
 /// `OTHER`.
 const METHODS: [&str; 8] = ["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS", "OTHER"];
@@ -38,7 +38,7 @@ const MODULES: [(&str, &str); 4] =
 type Show<'a> = &'a mut dyn FnMut(&[(&str, &str)], &Cell, u64);
 
 /// Counters for the requests of all routes.
-pub struct Traffic {
+pub(crate) struct Traffic {
     rows: Box<[Row]>,
     /// The number of routes. `rows` begins with one row for each route. The rows after them count requests that match
     /// no route, one row for each of [`METHODS`].
@@ -122,7 +122,7 @@ fn labels_of(cell: usize) -> (String, &'static str) {
 impl Traffic {
     /// Creates the counters. Each item of `routes` contains the method and the path of a route, and whether its
     /// requests are heartbeats.
-    pub fn new(routes: impl Iterator<Item = (&'static str, &'static str, bool)>) -> Self {
+    pub(crate) fn new(routes: impl Iterator<Item = (&'static str, &'static str, bool)>) -> Self {
         let mut rows: Vec<Row> = routes.map(Row::new).collect();
         let routes = rows.len();
         rows.extend(METHODS.map(|method| Row::new((method, UNMATCHED, false))));
@@ -137,14 +137,14 @@ impl Traffic {
     }
 
     /// Returns the index of the counters for requests that match no route and have this method.
-    pub fn unmatched(&self, method: &Method) -> usize {
+    pub(crate) fn unmatched(&self, method: &Method) -> usize {
         let known = METHODS.iter().position(|known| *known == method.as_str());
         self.routes + known.unwrap_or(METHODS.len() - 1)
     }
 
     /// Counts an answered request. `index` says which route it belongs to, and `took` is the time between the request
     /// and its answer.
-    pub fn note(&self, index: usize, status: u16, took: Duration) {
+    pub(crate) fn note(&self, index: usize, status: u16, took: Duration) {
         let Some(cell) = self.rows.get(index).and_then(|row| row.cells.get(cell_of(status))) else { return };
         cell.note(took);
     }
@@ -171,13 +171,13 @@ impl Traffic {
 
     /// Counts a heartbeat for an unknown instance. Such a heartbeat is answered with the code 20404, which makes the
     /// client register the instance again.
-    pub fn note_unknown_beat(&self) {
+    pub(crate) fn note_unknown_beat(&self) {
         self.unknown_beats.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the number of heartbeats for known instances (answered with code 10200) and for unknown ones (answered
     /// with code 20404). These numbers never decrease.
-    pub fn beats(&self) -> (u64, u64) {
+    pub(crate) fn beats(&self) -> (u64, u64) {
         let good = |row: &Row| row.cells.first().map_or(0, |cell| cell.count.load(Ordering::Relaxed));
         // Read `all` first. Otherwise `known` could include a heartbeat for an unknown instance that arrives in
         // between.
@@ -192,7 +192,7 @@ impl Traffic {
 
     /// Writes the metrics `http_server_requests_seconds` and `grpc_server_requests_seconds` in the same form as Nacos.
     /// `now_ms` can come from any clock that never goes back.
-    pub fn show(&self, page: &mut Page, now_ms: u64) {
+    pub(crate) fn show(&self, page: &mut Page, now_ms: u64) {
         self.move_window(now_ms);
         show_times(page, "http_server_requests_seconds", |show| self.each_of_http(show));
         show_times(page, "grpc_server_requests_seconds", |show| self.each_of_grpc(show));

@@ -121,7 +121,7 @@ pub const PEER_OR_ADMIN: Access = Access::PeerOrAdmin;
 
 /// The reason why a user may not use a route.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// The user lacks a permission or a role. The text names it, such as `permission w for dev:*:*`.
     Forbidden(String),
     /// The names in the request can't be compared with permissions. Either they are too long, or one of them contains a
@@ -165,19 +165,19 @@ impl Access {
     }
 
     /// Whether the route is meant for other members of the cluster.
-    pub fn is_of_peers(self) -> bool {
+    pub(crate) fn is_of_peers(self) -> bool {
         matches!(self, Access::Peer | Access::PeerOrAdmin)
     }
 
     /// Whether the route changes users, roles or permissions. Such changes are forbidden while authentication is off.
     /// Otherwise anybody could become an admin now and use that role after authentication is switched on.
-    pub fn changes_accounts(self) -> bool {
+    pub(crate) fn changes_accounts(self) -> bool {
         matches!(self, Access::Accounts(Action::Write) | Access::Own)
     }
 }
 
 /// Whether `user` has the admin role.
-pub fn is_admin(settings: &Settings, user: &str) -> bool {
+pub(crate) fn is_admin(settings: &Settings, user: &str) -> bool {
     settings.roles_of(user).iter().any(|role| **role == *ADMIN_ROLE)
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn is_outsider_without_rights(settings: &Settings, user: &str) -> boo
 }
 
 /// Whether `user` has permission to read at least one service in `namespace`.
-pub fn may_look_into(settings: &Settings, user: &str, namespace: &str) -> bool {
+pub(crate) fn may_look_into(settings: &Settings, user: &str, namespace: &str) -> bool {
     let namespace = namespace_in_patterns(namespace);
     let permits = |pattern: &str, actions: &str| {
         let namespace_pattern = normalized(pattern).split(':').next().unwrap_or_default();

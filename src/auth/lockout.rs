@@ -32,7 +32,7 @@ const MAX_PAIRS: usize = 10_000;
 
 /// The origin of a login attempt. Wrong passwords are counted separately for each source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Source {
+pub(crate) struct Source {
     /// The network that the client belongs to, as [`network_of`] returns it.
     network: IpAddr,
     /// Whether the login attempt may come from the web page of another website. Such a page can make the browser of a
@@ -45,12 +45,12 @@ impl Source {
     /// Creates the source of a login attempt from the IP address of the client. Clients with the same IPv4 address or
     /// in the same /64 network of IPv6 have the same source. `is_foreign_page` says whether the attempt may come from
     /// the web page of another website.
-    pub fn new(client: IpAddr, is_foreign_page: bool) -> Self {
+    pub(crate) fn new(client: IpAddr, is_foreign_page: bool) -> Self {
         Self { network: network_of(client), is_foreign_page }
     }
 
     /// The network of the client.
-    pub fn network(self) -> IpAddr {
+    pub(crate) fn network(self) -> IpAddr {
         self.network
     }
 }

@@ -28,7 +28,7 @@ const UNKNOWN_USER_HASH: &str = "$2a$10$i83W.Uum4GLRGiObLkWvwO.1q/PxfKHcRp8d0rwQ
 
 /// The result of a password check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     /// The password is right for this user.
     Right,
     /// The password is wrong, or the user doesn't exist. The caller of the API must not be able to tell these two cases
@@ -41,7 +41,7 @@ pub enum Verdict {
 
 /// A login attempt: a user name and a password, together with what is needed to check them.
 #[derive(Clone)]
-pub struct Attempt {
+pub(crate) struct Attempt {
     /// The user name in the request.
     pub user: String,
     /// The password in the request.
@@ -57,7 +57,7 @@ pub struct Attempt {
 
 /// Checks passwords and remembers the results, so that a repeated password needs no slow comparison. A result is
 /// remembered as a digest, a hash of the user name and the password.
-pub struct Passwords {
+pub(crate) struct Passwords {
     lockout: Lockout,
     /// Remembers successful logins. Each is stored as a hash of the user name and the password. When the same user name
     /// and password arrive again from any network, the slow comparison with the bcrypt hash is not necessary.
@@ -70,7 +70,7 @@ pub struct Passwords {
 
 impl Passwords {
     /// Creates a password checker without any remembered results. Fails if the system can't provide random numbers.
-    pub fn new() -> Result<Self> {
+    pub(crate) fn new() -> Result<Self> {
         let key = random::<32>()?;
         let digest = Hmac::new_from_slice(&key).map_err(|_| Error::Setup("no HMAC".into()))?;
         Ok(Self { lockout: Lockout::default(), right: DigestSet::default(), digest, shared: SharedChecks::default() })
@@ -78,7 +78,7 @@ impl Passwords {
 
     /// Decides about `attempt` without computing a bcrypt hash, if possible. This works if the result for the same
     /// password is remembered, or if there were too many wrong passwords. Otherwise returns `None`.
-    pub fn recall(&self, attempt: &Attempt, now_ms: u64) -> Option<Verdict> {
+    pub(crate) fn recall(&self, attempt: &Attempt, now_ms: u64) -> Option<Verdict> {
         let guess = self.guess(attempt);
         match self.lockout.verdict(&guess, now_ms) {
             Some(Verdict::Wait(_)) if attempt.is_logged_in => {}
@@ -90,7 +90,7 @@ impl Passwords {
 
     /// Decides whether the password of `attempt` is right. If no earlier result is remembered, the password is compared
     /// with its bcrypt hash, which takes about 50 ms of processor time.
-    pub fn check(&self, attempt: &Attempt, now_ms: u64) -> Verdict {
+    pub(crate) fn check(&self, attempt: &Attempt, now_ms: u64) -> Verdict {
         // While this attempt waited for a thread, the same password may have been checked for another request. So look
         // for a remembered result again.
         if let Some(verdict) = self.recall(attempt, now_ms) {
@@ -148,7 +148,7 @@ pub(crate) fn is_default(password: &str) -> bool {
 }
 
 /// Compares `password` with a bcrypt hash. This takes about 50 ms of processor time.
-pub fn fits(password: &str, hash: &str) -> bool {
+pub(crate) fn fits(password: &str, hash: &str) -> bool {
     let verified = bcrypt::verify(password, hash);
     #[cfg(test)]
     tests::count_rounds(hash, verified.is_ok());
@@ -163,7 +163,7 @@ pub(crate) fn keeps(password: &str, stored: &str) -> bool {
 
 /// Returns the bcrypt hash of `password`. Only the first 72 bytes of a password count. This takes about 50 ms of
 /// processor time.
-pub fn hash(password: &str) -> Result<PasswordHash> {
+pub(crate) fn hash(password: &str) -> Result<PasswordHash> {
     salted(password, random()?)
 }
 
@@ -186,7 +186,7 @@ fn salted(password: &str, salt: [u8; 16]) -> Result<PasswordHash> {
 }
 
 /// Returns `N` random bytes that nobody can guess. Fails if the system can't provide them.
-pub fn random<const N: usize>() -> Result<[u8; N]> {
+pub(crate) fn random<const N: usize>() -> Result<[u8; N]> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|e| Error::Setup(format!("no random numbers: {e}")))?;
     Ok(bytes)

@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 
 /// The content of a token.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Claims {
+pub(crate) struct Claims {
     /// The name of the user who has logged in.
     #[serde(rename = "sub")]
     pub user: String,
@@ -39,7 +39,7 @@ struct Content {
 
 /// Why a token is not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TokenError {
+pub(crate) enum TokenError {
     /// The token was valid, but it has expired.
     Expired,
     /// The text is not a token, or its signature is wrong.
@@ -71,7 +71,7 @@ impl Tokens {
     }
 
     /// Returns the lifetime of new tokens in seconds.
-    pub fn ttl_s(&self) -> u64 {
+    pub(crate) fn ttl_s(&self) -> u64 {
         self.ttl_s
     }
 

@@ -35,7 +35,7 @@ const NAMES_SHOWN: usize = 20;
 ///
 /// # Errors
 /// The flags or the source are wrong, a key is refused, or the server can't be used.
-pub fn run(flags: &ConfigsFlags) -> Result<Verdict> {
+pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {

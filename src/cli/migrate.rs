@@ -38,11 +38,11 @@ use crate::os::clock::wall_now_us;
 use crate::settings::{Config, Flags, Parsed, environment};
 use crate::store::tools::{self, Job, Owner};
 use crate::telemetry::progress::Bar;
-pub use changes::Changes;
+pub(crate) use changes::Changes;
 use changes::Fingerprints;
 pub(crate) use configurations::read_namespace;
 use report::Harvest;
-pub use report::Report;
+pub(crate) use report::Report;
 
 const ONE_PART: &str = "This server runs only one of its two parts, so it has none of these";
 const NO_FINGERPRINTS: &str = "The copy is complete, but --verify won't work, because its file can't be written";
@@ -73,7 +73,7 @@ pub(super) fn command(flags: &MigrateFlags) -> ExitCode {
 /// # Errors
 /// [`Error::Input`](crate::error::Error::Input) for a wrong URL. Other errors say that the server can't be read, or
 /// that the folder can't take the data.
-pub fn run(
+pub(crate) fn run(
     flags: &MigrateFlags,
     config: &Config,
     progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
@@ -100,7 +100,7 @@ pub fn run(
 ///
 /// # Errors
 /// The same as [`run`]. It is also an error if the folder has no copy.
-pub fn verify(
+pub(crate) fn verify(
     flags: &MigrateFlags,
     config: &Config,
     progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),

@@ -11,7 +11,7 @@ use crate::webhook;
 
 /// Flags of `nacre notify`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
-pub enum NotifyCommand {
+pub(crate) enum NotifyCommand {
     /// Send a test message to the receiver in nacre.notify.url, and say what it has answered
     Test {
         /// Home directory [env: NACOS_HOME] [default: .]

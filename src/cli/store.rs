@@ -38,7 +38,7 @@ Exit codes:
 /// Inspect, check, back up and move the data of a node
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
-pub struct StoreFlags {
+pub(crate) struct StoreFlags {
     /// The subcommand, such as `inspect`.
     #[command(subcommand)]
     pub command: StoreCommand,
@@ -46,7 +46,7 @@ pub struct StoreFlags {
 
 /// A subcommand of `nacre store`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
-pub enum StoreCommand {
+pub(crate) enum StoreCommand {
     /// Show what is in a store
     ///
     /// This includes counts, sizes, the last write, and when the node was last alive.
@@ -120,7 +120,7 @@ pub enum StoreCommand {
 
 /// Says where a node stores its data. The user names either the data folder itself or the home folder of the node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
-pub struct DataFlags {
+pub(crate) struct DataFlags {
     /// Data directory of the node [default: HOME/data]
     pub dir: Option<PathBuf>,
     /// Home directory [env: NACOS_HOME] [default: .]

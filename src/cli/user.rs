@@ -26,7 +26,7 @@ Examples:
 
 /// Help users who can't log in any more
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-pub struct UserFlags {
+pub(crate) struct UserFlags {
     /// The subcommand, such as `passwd`.
     #[command(subcommand)]
     pub command: UserCommand,
@@ -34,7 +34,7 @@ pub struct UserFlags {
 
 /// A subcommand of `nacre user`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
-pub enum UserCommand {
+pub(crate) enum UserCommand {
     /// Set a new password for a user, without a login
     #[command(after_long_help = EXAMPLES)]
     Passwd {

@@ -82,7 +82,7 @@ pub enum Fault {
 
 impl Fault {
     /// Returns whether the server may have received the request. If so, it may have carried it out.
-    pub fn may_have_arrived(self) -> bool {
+    pub(crate) fn may_have_arrived(self) -> bool {
         !matches!(self, Self::Unreachable(_) | Self::Tls(_))
     }
 }
@@ -101,6 +101,6 @@ impl fmt::Display for Fault {
 }
 
 /// Encodes `text` so that it can be a value in a URL query or a form.
-pub fn encoded(text: &str) -> String {
+pub(crate) fn encoded(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }

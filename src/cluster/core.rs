@@ -50,19 +50,19 @@ const FORGET_PAUSE_MS: u64 = 100;
 #[derive(Debug, Clone)]
 pub struct Settings {
     /// A change waits this long for more changes, which are then sent together.
-    pub dispatch_ms: u64,
+    pub(crate) dispatch_ms: u64,
     /// The largest number of services in one message to a Nacos node.
-    pub batch_keys: usize,
+    pub(crate) batch_keys: usize,
     /// Pause before a failed message to a Nacos node is repeated.
-    pub retry_ms: u64,
+    pub(crate) retry_ms: u64,
     /// The time between two comparisons of this node's data with those of the same peer.
-    pub verify_ms: u64,
+    pub(crate) verify_ms: u64,
     /// The time between two reports by which this node shows that it is alive. Each report goes to only one peer, and
     /// the next report goes to the next peer.
-    pub report_ms: u64,
+    pub(crate) report_ms: u64,
     /// When this node begins to serve clients, it immediately reports to all peers that it is alive. The first of its
     /// regular reports follows after this time.
-    pub first_report_ms: u64,
+    pub(crate) first_report_ms: u64,
 }
 
 impl Default for Settings {

@@ -39,7 +39,7 @@ const QUEUE_RETRY: (Duration, u32) = (Duration::from_millis(20), 250);
 /// Only the keys are stored, each of them once. However fast changes arrive, the sets can't grow beyond the number of
 /// instances and services.
 #[derive(Clone, Default)]
-pub struct PendingChanges(Arc<Mutex<Pending>>);
+pub(crate) struct PendingChanges(Arc<Mutex<Pending>>);
 
 #[derive(Default)]
 struct Pending {
@@ -57,7 +57,7 @@ struct Pending {
 
 impl PendingChanges {
     /// Records changes that have just taken effect on this node, so that they can be sent to the peers.
-    pub fn add_all(&self, changes: &[Change]) {
+    pub(crate) fn add_all(&self, changes: &[Change]) {
         let mut pending = self.0.lock();
         for change in changes {
             match change {
@@ -87,7 +87,7 @@ impl PendingChanges {
 
     /// Adds an instance whose client has sent no heartbeat to this node for a long time. This node then asks the peers
     /// whether they have received a later heartbeat.
-    pub fn add_silent(&self, key: InstanceKey) {
+    pub(crate) fn add_silent(&self, key: InstanceKey) {
         self.0.lock().silent.insert(key);
     }
 
@@ -120,14 +120,14 @@ pub(super) struct QueuedCommand {
 pub(super) type CommandQueue = mpsc::UnboundedSender<QueuedCommand>;
 
 /// The thread that runs the replication. It calls [`Core::tick`] every 20 ms.
-pub struct Driver {
+pub(crate) struct Driver {
     stop: Arc<AtomicBool>,
     thread: JoinHandle<()>,
 }
 
 impl Driver {
     /// Starts the replication of `cluster`. Calls to peers run on `runtime`.
-    pub fn start(cluster: Arc<Cluster>, runtime: Handle) -> Result<Self> {
+    pub(crate) fn start(cluster: Arc<Cluster>, runtime: Handle) -> Result<Self> {
         let (queue, commands) = mpsc::unbounded_channel();
         // `set` only fails if it is called twice, but a node calls this function only once.
         let _ = cluster.driver.set((queue, runtime.clone()));
@@ -146,7 +146,7 @@ impl Driver {
     }
 
     /// Stops the replication and waits until its thread has ended.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         self.stop.store(true, Ordering::Relaxed);
         if self.thread.join().is_err() {
             tracing::error!("the thread of the cluster has panicked");

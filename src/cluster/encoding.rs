@@ -16,11 +16,11 @@ use crate::store::codec;
 
 const VERSION: u8 = 1;
 /// The size limit of a message in bytes.
-pub const MAX_BYTES: usize = 64 << 20;
+pub(crate) const MAX_BYTES: usize = 64 << 20;
 
 /// Encodes a message. The message also contains this node's cluster time, the clock that decides which of two changes
 /// is later.
-pub fn encode<T: Serialize>(time: &ClusterTime, content: &T) -> Result<Vec<u8>> {
+pub(crate) fn encode<T: Serialize>(time: &ClusterTime, content: &T) -> Result<Vec<u8>> {
     let mut bytes = vec![VERSION];
     bytes.extend(codec::encode(&(time.now_us(), content))?);
     Ok(bytes)
@@ -31,7 +31,7 @@ pub fn encode<T: Serialize>(time: &ClusterTime, content: &T) -> Result<Vec<u8>> 
 ///
 /// # Errors
 /// [`Error::Input`] if `bytes` are not a message, or if another version of nacre has written them.
-pub fn decode<T: DeserializeOwned>(time: &ClusterTime, bytes: &[u8]) -> Result<T> {
+pub(crate) fn decode<T: DeserializeOwned>(time: &ClusterTime, bytes: &[u8]) -> Result<T> {
     decode_with_time(time, bytes).map(|(_, content)| content)
 }
 

@@ -26,7 +26,7 @@ pub(super) fn kind(request: &Request) -> usize {
 
 /// Counts the requests to other members since the start of this node, separately for each kind.
 #[derive(Debug, Default)]
-pub struct Figures([Counts; KINDS.len()]);
+pub(crate) struct Figures([Counts; KINDS.len()]);
 
 #[derive(Debug, Default)]
 struct Counts {
@@ -38,7 +38,7 @@ struct Counts {
 
 /// The counters of one kind of requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Calls {
+pub(crate) struct Calls {
     /// The kind of request, such as `report`.
     pub kind: &'static str,
     /// Number of requests that have ended.
@@ -64,7 +64,7 @@ impl Figures {
     }
 
     /// Returns the counters for all kinds of requests.
-    pub fn all(&self) -> Vec<Calls> {
+    pub(crate) fn all(&self) -> Vec<Calls> {
         let calls = |(kind, counts): (&&'static str, &Counts)| Calls {
             kind,
             calls: counts.calls.load(Relaxed),

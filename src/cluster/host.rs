@@ -26,7 +26,7 @@ const FRESH: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_millis(250);
 
 /// The host of a member: a name, or an IP address, which needs no lookup.
-pub struct Host {
+pub(crate) struct Host {
     name: Box<str>,
     is_name: bool,
     state: watch::Sender<State>,
@@ -45,7 +45,7 @@ struct State {
 
 impl Host {
     /// Creates a host from a name or an IP address. An IPv6 address may stand in brackets.
-    pub fn new(host: &str) -> Arc<Self> {
+    pub(crate) fn new(host: &str) -> Arc<Self> {
         let bare = host.trim_matches(['[', ']']);
         let addresses: Vec<IpAddr> = bare.parse().into_iter().map(|ip: IpAddr| ip.to_canonical()).collect();
         let is_name = addresses.is_empty();
@@ -54,13 +54,13 @@ impl Host {
     }
 
     /// Returns true if `ip` is a known IP address of the member. This never starts a DNS lookup.
-    pub fn is_at(&self, ip: IpAddr) -> bool {
+    pub(crate) fn is_at(&self, ip: IpAddr) -> bool {
         self.state.borrow().addresses.contains(&ip.to_canonical())
     }
 
     /// Starts a DNS lookup of the member's host name in the background. Does nothing if the last lookup began less than
     /// a second ago.
-    pub fn begin_look_up(self: &Arc<Self>) {
+    pub(crate) fn begin_look_up(self: &Arc<Self>) {
         if !self.is_name {
             return;
         }
@@ -80,7 +80,7 @@ impl Host {
 
     /// Looks up the IP addresses of the member's host name, and waits up to `PATIENCE` for the result. If the result
     /// comes later, the next caller gets it.
-    pub async fn look_up(self: &Arc<Self>) {
+    pub(crate) async fn look_up(self: &Arc<Self>) {
         self.begin_look_up();
         let mut state = self.state.subscribe();
         let _ = timeout(PATIENCE, state.wait_for(|state| !state.is_running)).await;

@@ -106,7 +106,7 @@ impl Entry {
 
 impl Members {
     /// Creates the member list of a node that runs alone, without a cluster.
-    pub fn alone(own: Member) -> Self {
+    pub(crate) fn alone(own: Member) -> Self {
         Self { is_single: true, ..Self::new(own, [], 0) }
     }
 
@@ -148,7 +148,7 @@ impl Members {
     }
 
     /// Returns all members, including this node, ordered by address.
-    pub fn all(&self) -> Vec<Member> {
+    pub(crate) fn all(&self) -> Vec<Member> {
         let list = self.list.read();
         let mut all: Vec<Member> = list.others.values().map(|entry| entry.member.clone()).collect();
         all.push(list.own.clone());
@@ -157,7 +157,7 @@ impl Members {
     }
 
     /// Returns all members except this node, ordered by address.
-    pub fn others(&self) -> Vec<Member> {
+    pub(crate) fn others(&self) -> Vec<Member> {
         self.list.read().others.values().map(|entry| entry.member.clone()).collect()
     }
 
@@ -245,7 +245,7 @@ impl Members {
     }
 
     /// Returns the member with this address.
-    pub fn find(&self, address: &str) -> Option<Member> {
+    pub(crate) fn find(&self, address: &str) -> Option<Member> {
         let list = self.list.read();
         if list.own.address() == address {
             return Some(list.own.clone());
@@ -254,18 +254,18 @@ impl Members {
     }
 
     /// Returns true if a member has this address.
-    pub fn knows(&self, address: &str) -> bool {
+    pub(crate) fn knows(&self, address: &str) -> bool {
         self.find(address).is_some()
     }
 
     /// Returns true if the member at `address` has reported that it is a nacre node.
-    pub fn is_nacre(&self, address: &str) -> bool {
+    pub(crate) fn is_nacre(&self, address: &str) -> bool {
         self.list.read().others.get(address).is_some_and(|entry| entry.member.is_nacre())
     }
 
     /// Returns true if the member at `address` has reported itself and is an original Nacos server. The result is false
     /// for a member that hasn't reported itself yet.
-    pub fn is_nacos(&self, address: &str) -> bool {
+    pub(crate) fn is_nacos(&self, address: &str) -> bool {
         self.list.read().others.get(address).is_some_and(|entry| entry.member.is_nacos())
     }
 
@@ -303,7 +303,7 @@ impl Members {
     }
 
     /// Returns the state of the member at `address`, or `None` if there is no such member.
-    pub fn state(&self, address: &str) -> Option<State> {
+    pub(crate) fn state(&self, address: &str) -> Option<State> {
         let list = self.list.read();
         match list.others.get(address) {
             Some(entry) => Some(entry.member.state),
@@ -312,7 +312,7 @@ impl Members {
     }
 
     /// Returns true if the list contains no member except this node.
-    pub fn is_alone(&self) -> bool {
+    pub(crate) fn is_alone(&self) -> bool {
         self.ownership.read().is_alone()
     }
 
@@ -323,25 +323,25 @@ impl Members {
     }
 
     /// Returns true if a member has the IP address `ip`. Host names are not looked up for this.
-    pub fn is_from_member(&self, ip: IpAddr) -> bool {
+    pub(crate) fn is_from_member(&self, ip: IpAddr) -> bool {
         let list = self.list.read();
         list.own_host.is_at(ip) || list.others.values().any(|entry| entry.is_at(ip))
     }
 
     /// Returns true if the member at `address` has the IP address `ip`. Its host name is not looked up for this.
-    pub fn is_from(&self, address: &str, ip: IpAddr) -> bool {
+    pub(crate) fn is_from(&self, address: &str, ip: IpAddr) -> bool {
         self.list.read().others.get(address).is_some_and(|entry| entry.is_at(ip))
     }
 
     /// Returns the host name and the known IP addresses of the peer at `address`, or `None` if there is no such peer.
-    pub fn host(&self, address: &str) -> Option<Arc<Host>> {
+    pub(crate) fn host(&self, address: &str) -> Option<Arc<Host>> {
         let list = self.list.read();
         list.others.get(address).map(|entry| entry.way.as_ref().map_or(&entry.host, |(_, host)| host).clone())
     }
 
     /// Sets this node's description of the Raft group, which it regularly sends to the other members. `meta` is compact
     /// JSON, and `now_ms` is the Unix time of the change.
-    pub fn set_raft_meta(&self, meta: String, now_ms: u64) {
+    pub(crate) fn set_raft_meta(&self, meta: String, now_ms: u64) {
         let mut list = self.list.write();
         list.own.extend.raft_meta = Some(meta);
         list.own.extend.refreshed_ms = Some(now_ms);
@@ -363,7 +363,7 @@ impl Members {
     }
 
     /// Marks the member at `address` as UP, because a request to it has succeeded.
-    pub fn note_success(&self, address: &str) {
+    pub(crate) fn note_success(&self, address: &str) {
         self.change(|list| list.others.get_mut(address).map(Entry::note_alive));
     }
 
@@ -421,7 +421,7 @@ impl Members {
     }
 
     /// Removes the members at `addresses` from the list. This node and the voters stay members, as with a new list.
-    pub fn remove(&self, addresses: &[String]) {
+    pub(crate) fn remove(&self, addresses: &[String]) {
         self.change(|list| {
             list.roster.remove(addresses);
             list.follow_roster(true);

@@ -23,7 +23,7 @@ use crate::wire::datum::Datum;
 
 /// To compare their data, nodes divide all services into this number of groups ("buckets"). A service belongs to the
 /// bucket `number % BUCKETS`, where `number` is the hash of its name.
-pub const BUCKETS: usize = 1_024;
+pub(crate) const BUCKETS: usize = 1_024;
 
 /// A request to a member of the cluster.
 #[derive(Debug, Clone, PartialEq)]
@@ -101,7 +101,7 @@ pub struct Share {
     /// services.
     pub member: u32,
     /// Number of healthy members.
-    pub of: u32,
+    pub(crate) of: u32,
 }
 
 impl Share {
@@ -127,7 +127,7 @@ pub struct InstanceDigest {
     /// Hash of the instance's address.
     pub address: u64,
     /// Hash of the version and the content of the instance.
-    pub digest: u64,
+    pub(crate) digest: u64,
     /// False if the instance was removed or has expired.
     pub listed: bool,
     /// Milliseconds since the client's last heartbeat. `None` if the node that sends this message knows of no heartbeat

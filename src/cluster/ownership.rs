@@ -35,7 +35,7 @@ pub enum Owner<'a> {
 impl Ownership {
     /// Computes the owners of services from the address of this node and the addresses of its healthy peers. The flag
     /// `alone` says that the cluster has no other members, neither healthy nor unhealthy ones.
-    pub fn new(own: Arc<str>, others: impl IntoIterator<Item = Arc<str>>, alone: bool) -> Self {
+    pub(crate) fn new(own: Arc<str>, others: impl IntoIterator<Item = Arc<str>>, alone: bool) -> Self {
         let mut healthy: Vec<Arc<str>> = others.into_iter().chain([own.clone()]).collect();
         healthy.sort_unstable();
         healthy.dedup();
@@ -62,29 +62,29 @@ impl Ownership {
 
     /// Returns true if the peer at `address` owns a service, which means that it handles the service's writes and
     /// heartbeats. `name` has the form `group@@service`.
-    pub fn is_owned_by(&self, name: &str, address: &str) -> bool {
+    pub(crate) fn is_owned_by(&self, name: &str, address: &str) -> bool {
         matches!(self.owner(name), Owner::Peer(owner) if **owner == *address)
     }
 
     /// Returns a short description of the services that this node owns. Peers can compute the services from it.
-    pub fn share(&self) -> Share {
+    pub(crate) fn share(&self) -> Share {
         let own = self.healthy.iter().position(|address| *address == self.own).unwrap_or_default();
         let number = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         Share { member: number(own), of: number(self.healthy.len()) }
     }
 
     /// Returns the addresses of the healthy members, including this node, in alphabetical order.
-    pub fn healthy(&self) -> &[Arc<str>] {
+    pub(crate) fn healthy(&self) -> &[Arc<str>] {
         &self.healthy
     }
 
     /// Returns the address of this node.
-    pub fn own(&self) -> &Arc<str> {
+    pub(crate) fn own(&self) -> &Arc<str> {
         &self.own
     }
 
     /// Returns true if the member list contains no other node.
-    pub fn is_alone(&self) -> bool {
+    pub(crate) fn is_alone(&self) -> bool {
         self.alone
     }
 }

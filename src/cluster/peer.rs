@@ -11,7 +11,7 @@ pub(crate) mod identity;
 mod outgoing;
 mod pool;
 pub(crate) mod pulse;
-pub mod query;
+pub(crate) mod query;
 pub(crate) mod relay;
 mod request;
 #[cfg(test)]
@@ -34,8 +34,8 @@ use super::members::Members;
 use super::message::{Answer, Failure, Request};
 use super::tls::MemberTls;
 use crate::error::{Error, Result};
-pub use outgoing::{Bounds, Incoming, Outgoing};
-pub use pool::{ForwardPermit, MAX_FORWARDS};
+pub(crate) use outgoing::{Bounds, Incoming, Outgoing};
+pub(crate) use pool::{ForwardPermit, MAX_FORWARDS};
 use pool::{IDLE, Pool, Retry, Way};
 
 /// Every request to another member has this `User-Agent` header. A node that is still starting refuses requests of
@@ -45,13 +45,13 @@ const VERSION: HeaderValue = HeaderValue::from_static("1.4.8");
 const CHARSET: HeaderValue = HeaderValue::from_static("UTF-8");
 const CLIENT_VERSION: HeaderName = HeaderName::from_static("client-version");
 /// The header with the address of the member that sends a request.
-pub const REQUEST_SOURCE: HeaderName = HeaderName::from_static("request-source");
+pub(crate) const REQUEST_SOURCE: HeaderName = HeaderName::from_static("request-source");
 /// This node forwards requests of clients to the members that own the services. At most this number of forwarded
 /// requests, counted over all members, may be unanswered at the same time.
 const MAX_ALL_FORWARDS: usize = 1_024;
 
 /// The settings of [`Peers`].
-pub struct PeerOptions {
+pub(crate) struct PeerOptions {
     /// The prefix of all API paths, such as `/nacos`. All members must have the same one.
     pub context: String,
     /// The member list, which contains the addresses to connect to.
@@ -61,7 +61,7 @@ pub struct PeerOptions {
 }
 
 /// Sends requests to the other members of the cluster.
-pub struct Peers {
+pub(crate) struct Peers {
     context: String,
     /// The address of this node.
     own: HeaderValue,
@@ -82,7 +82,7 @@ pub struct Peers {
 impl Peers {
     /// Creates the HTTP client for requests to other members. A connection is only opened when the first request is
     /// sent.
-    pub fn new(options: PeerOptions) -> Result<Self> {
+    pub(crate) fn new(options: PeerOptions) -> Result<Self> {
         let own = HeaderValue::try_from(options.members.own().address());
         Ok(Self {
             context: options.context.trim_end_matches('/').to_owned(),
@@ -104,7 +104,7 @@ impl Peers {
 
     /// Replaces the header with which members authenticate each other. If the new header is invalid, this returns an
     /// error and keeps the old header.
-    pub fn set_identity(&self, replacement: Option<(String, String)>) -> Result<()> {
+    pub(crate) fn set_identity(&self, replacement: Option<(String, String)>) -> Result<()> {
         *self.identity.write() = identity(replacement)?;
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Peers {
     }
 
     /// Returns the prefix of all API paths, such as `/nacos`.
-    pub fn context(&self) -> &str {
+    pub(crate) fn context(&self) -> &str {
         &self.context
     }
 
@@ -130,7 +130,7 @@ impl Peers {
     /// # Errors
     /// [`Failure::Status`] for most HTTP statuses other than 200 and 304. Some statuses count as answers instead: 503
     /// means [`Answer::Empty`] if the request is about instances, and 404 or 501 to a report means [`Answer::Unknown`].
-    pub async fn call(&self, to: &str, request: &Request) -> Result<Answer, Failure> {
+    pub(crate) async fn call(&self, to: &str, request: &Request) -> Result<Answer, Failure> {
         let outgoing = request::outgoing(&self.context, request);
         let answer = self.counted(kind(request), &self.pool(to), outgoing).await?;
         answer::read(request, answer).await
@@ -147,30 +147,30 @@ impl Peers {
     /// Sends an HTTP request to the member at `to` and returns the answer, whatever its status is. If an idle
     /// connection turns out to be broken, the request is sent again over a new one. The member may therefore receive it
     /// twice.
-    pub async fn send(&self, to: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
+    pub(crate) async fn send(&self, to: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
         self.send_over(&self.pool(to), outgoing, Retry::Yes).await
     }
 
     /// Sends an HTTP request that the member must not receive twice. It is only sent again if the first attempt
     /// certainly didn't reach the member. After [`Failure::Refused`], the member has not received the request.
-    pub async fn send_once(&self, to: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
+    pub(crate) async fn send_once(&self, to: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
         self.send_over(&self.pool(to), outgoing, Retry::No).await
     }
 
     /// Returns a permit to forward a client's request to the member at `to`, or `None` if too many forwarded requests
     /// are unanswered. Without this limit, a member that hangs would make this node keep ever more requests in memory.
-    pub fn forward_permit(&self, to: &str) -> Option<ForwardPermit> {
+    pub(crate) fn forward_permit(&self, to: &str) -> Option<ForwardPermit> {
         ForwardPermit::take(self.pool(to), &self.forwards)
     }
 
     /// Forwards a client's request to the member for which `permit` was taken. If an old connection breaks, the request
     /// is sent again over a new one, so the member may receive it twice.
-    pub async fn forward(&self, permit: ForwardPermit, outgoing: Outgoing) -> Result<Incoming, Failure> {
+    pub(crate) async fn forward(&self, permit: ForwardPermit, outgoing: Outgoing) -> Result<Incoming, Failure> {
         self.counted(FORWARD, permit.pool(), outgoing).await
     }
 
     /// Returns the counters of all requests to other members, for the metrics.
-    pub fn figures(&self) -> &Figures {
+    pub(crate) fn figures(&self) -> &Figures {
         &self.figures
     }
 
@@ -242,7 +242,7 @@ impl Peers {
 
 /// Sends a request to a server that is not a member of the cluster. The request has none of the headers with which
 /// members recognise and authenticate each other.
-pub async fn ask_outsider(address: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
+pub(crate) async fn ask_outsider(address: &str, outgoing: Outgoing) -> Result<Incoming, Failure> {
     let max_bytes = outgoing.bounds.max_answer_bytes;
     let answer = Pool::new(address).send(&Way { host: host_of(address), tls: None }, outgoing, Retry::No).await?;
     outgoing::unpack(answer, max_bytes).await

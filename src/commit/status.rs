@@ -87,13 +87,13 @@ impl Status {
     }
 
     /// Returns how often writing to disk has failed since the start.
-    pub fn failures(&self) -> u64 {
+    pub(crate) fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }
 
     /// Returns a counter that the committer increases at least every 100 ms, even without commands. If it stands still
     /// for much longer, the disk is slow or the thread hangs.
-    pub fn turns(&self) -> u64 {
+    pub(crate) fn turns(&self) -> u64 {
         self.turns.load(Ordering::Relaxed)
     }
 
@@ -102,7 +102,7 @@ impl Status {
     }
 
     /// Returns the number of commands that wait in the queue.
-    pub fn queue_len(&self) -> u64 {
+    pub(crate) fn queue_len(&self) -> u64 {
         // Read `taken` first. Otherwise a command that is added and taken between the two reads would make the result
         // too small.
         let taken = self.taken.load(Ordering::Acquire);
@@ -110,23 +110,23 @@ impl Status {
     }
 
     /// Returns how many commands were refused because the queue was full.
-    pub fn refused(&self) -> u64 {
+    pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
     /// Returns how often each command had each result since the start, for example `("register", "changed", 17)`. The
     /// results are explained at `Entry::result` in `batch.rs`.
-    pub fn commands(&self) -> Vec<(&'static str, &'static str, u64)> {
+    pub(crate) fn commands(&self) -> Vec<(&'static str, &'static str, u64)> {
         self.commands.lock().iter().map(|((command, result), count)| (*command, *result, *count)).collect()
     }
 
     /// Returns the distribution of the number of commands in a batch.
-    pub fn batches(&self) -> Spread {
+    pub(crate) fn batches(&self) -> Spread {
         self.batches.spread()
     }
 
     /// Returns how long callers have waited for the outcome of a command, as a distribution in microseconds.
-    pub fn waits(&self) -> Spread {
+    pub(crate) fn waits(&self) -> Spread {
         self.waits.spread()
     }
 

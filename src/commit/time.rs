@@ -12,7 +12,7 @@ const MAX_LAG_US: u64 = 1_000_000;
 
 /// This node's copy of the cluster clock. Several threads can use it at the same time.
 #[derive(Debug)]
-pub struct ClusterTime {
+pub(crate) struct ClusterTime {
     clock: ClusterClock,
     began: Instant,
 }
@@ -33,22 +33,22 @@ impl ClusterTime {
     }
 
     /// Returns the current time of this clock in microseconds.
-    pub fn now_us(&self) -> u64 {
+    pub(crate) fn now_us(&self) -> u64 {
         self.clock.now_us(self.steady_us())
     }
 
     /// Adopts a time that another node has sent, if it is later than the time of this clock.
-    pub fn see(&self, time_us: u64) {
+    pub(crate) fn see(&self, time_us: u64) {
         self.clock.see(time_us, self.steady_us());
     }
 
     /// Returns the number of this node, which all of its stamps contain.
-    pub fn node(&self) -> u32 {
+    pub(crate) fn node(&self) -> u32 {
         self.clock.node()
     }
 
     /// Creates the stamp (time and node number) for a request that has just arrived.
-    pub fn stamp(&self) -> Stamp {
+    pub(crate) fn stamp(&self) -> Stamp {
         self.clock.stamp(self.steady_us())
     }
 

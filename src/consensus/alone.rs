@@ -28,7 +28,7 @@ use crate::store::upgrade;
 ///
 /// # Errors
 /// [`Error::Setup`] if the node is running, has never been in a group, or its log can't be written.
-pub fn go_on_alone(data: &Path) -> Result<String> {
+pub(crate) fn go_on_alone(data: &Path) -> Result<String> {
     let dir = data.join(FOLDER);
     let none = || {
         Error::Setup(format!("there is no Raft log in {}, so this node has never been in a cluster", data.display()))

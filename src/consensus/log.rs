@@ -122,7 +122,7 @@ fn unreadable(what: &str, fault: &serde_json::Error) -> Error {
 ///
 /// # Errors
 /// [`Error::Setup`] if the log or its snapshot has data of a later format level.
-pub fn check_format(data: &Path) -> Result<()> {
+pub(crate) fn check_format(data: &Path) -> Result<()> {
     let dir = data.join(super::FOLDER);
     let state = State::read(&raft_log::peek(&dir)?)?;
     let is_readable = |entry: Entry| commands_in([&entry]).all(|command| command.command().is_ok());

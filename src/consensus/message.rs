@@ -21,7 +21,7 @@ use crate::error::{Error, Result};
 use crate::model::format;
 
 /// Name of the Raft group. It is the same as in Nacos.
-pub const GROUP: &str = "naming_persistent_service";
+pub(crate) const GROUP: &str = "naming_persistent_service";
 
 /// A request to another member of the Raft group, with information about its sender.
 #[derive(Serialize, Deserialize)]

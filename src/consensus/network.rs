@@ -39,7 +39,7 @@ pub(super) const SNAPSHOT_PERIODS: u32 = 256;
 const PERIOD_BYTES: u64 = 64 << 20;
 
 /// Transports messages to other nodes. In production this is HTTP, and tests use a simulated network.
-pub trait Transport: Send + Sync + 'static {
+pub(crate) trait Transport: Send + Sync + 'static {
     /// Sends `body` to the node at `to` (`ip:port`) and returns its response. The receiver must pass the body to
     /// [`Consensus::handle_message`](super::Consensus::handle_message).
     ///

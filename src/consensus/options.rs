@@ -15,7 +15,7 @@ const SENT_ENTRIES: u64 = 256;
 
 /// Settings of the Raft group.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub(crate) struct Options {
     /// Folder of the Raft log. This is [`FOLDER`](super::FOLDER) inside the data folder.
     pub dir: PathBuf,
     /// Whether a new entry of the Raft log must be synced to disk before it is confirmed. The store with the services
@@ -47,7 +47,7 @@ pub struct Options {
 impl Options {
     /// Creates the default settings for a Raft log in the folder `dir`. With them, a failed leader is replaced within
     /// about two seconds.
-    pub fn new(dir: impl Into<PathBuf>) -> Self {
+    pub(crate) fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
             durability: Durability::Synced,

@@ -16,13 +16,13 @@ pub(super) enum Progress {
 impl Consensus {
     /// Returns whether this node has caught up with the Raft group since its start. Before that it may have outdated
     /// data and should not serve clients (`spec/persistent.md` 7).
-    pub fn has_caught_up(&self) -> bool {
+    pub(crate) fn has_caught_up(&self) -> bool {
         self.inner.has_caught_up()
     }
 
     /// Allows the node to serve clients although it hasn't caught up with the Raft group. They may see outdated data.
     /// Call this when clients have waited long enough. A node without any data of the group still has to wait for them.
-    pub fn serve_anyway(&self) {
+    pub(crate) fn serve_anyway(&self) {
         if matches!(self.inner.stop_waiting(Progress::ServesAnyway), Progress::Waiting | Progress::LacksData) {
             tracing::warn!(
                 target: "nacre::consensus",

@@ -39,7 +39,7 @@ const TOGETHER: usize = 256;
 
 /// Counts the commands that clients of this node have sent, by their result.
 #[derive(Debug, Default)]
-pub struct Proposals {
+pub(crate) struct Proposals {
     /// Number of commands that a majority of the members has stored. Some of them may have failed when they were
     /// applied.
     pub agreed: AtomicU64,
@@ -76,7 +76,7 @@ impl Consensus {
     ///   effect.
     /// - [`Error::Limit`] if too many commands are waiting.
     /// - Other errors come from the command itself and are the same on all nodes.
-    pub async fn run(&self, command: Command) -> Result<Outcome> {
+    pub(crate) async fn run(&self, command: Command) -> Result<Outcome> {
         self.run_by(command, None).await
     }
 
@@ -237,7 +237,7 @@ impl Consensus {
     /// seen the effect of the entry on another node then sees it here too.
     ///
     /// If an earlier call has waited in vain, further calls return at once until this node has caught up.
-    pub async fn wait_for(&self, index: u64, limit: Duration) {
+    pub(crate) async fn wait_for(&self, index: u64, limit: Duration) {
         let applied = self.applied_index().unwrap_or_default();
         if applied >= index || applied < self.inner.behind.load(Ordering::Relaxed) {
             return;
@@ -260,7 +260,7 @@ impl Consensus {
 
     /// Waits until this node has applied everything that was committed before this call. Returns `false` if that takes
     /// longer than `limit`.
-    pub async fn catch_up(&self, limit: Duration) -> bool {
+    pub(crate) async fn catch_up(&self, limit: Duration) -> bool {
         let deadline = Instant::now() + limit;
         match self.ask_leader(Request::ReadIndex, deadline).await {
             Response::ReadIndex(Some(index)) => self.applied(index, deadline).await.is_ok(),

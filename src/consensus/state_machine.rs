@@ -49,10 +49,10 @@ const INSTALLING: &str = "installing";
 const PIECE_REMOVALS: usize = 500;
 
 /// A future that returns the outcome of a command when it has been carried out.
-pub type Applying = Pin<Box<dyn Future<Output = Result<Outcome>> + Send>>;
+pub(crate) type Applying = Pin<Box<dyn Future<Output = Result<Outcome>> + Send>>;
 
 /// Carries out commands. In production this is [`Commit`], and simulations use an implementation without threads.
-pub trait Apply: Send + Sync + 'static {
+pub(crate) trait Apply: Send + Sync + 'static {
     /// Carries out a command that concerns only this node. See [`Commit::run`].
     fn run(&self, command: Command) -> Applying;
 

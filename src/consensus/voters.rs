@@ -27,7 +27,7 @@ impl Consensus {
     /// two, where it gets the vote back after its next start. It is also so if the node is no longer listed.
     ///
     /// A listed node first waits for the removal of the unlisted ones, if its next start would have no majority without them.
-    pub async fn step_aside(&self) {
+    pub(crate) async fn step_aside(&self) {
         let inner = &self.inner;
         let is_listed = inner.members.lists_itself() || inner.members.is_alone();
         let is_needed = || {

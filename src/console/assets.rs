@@ -49,16 +49,16 @@ pub(super) static PARSERS: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("parsers.min.js", File::Script, include_str!("libraries/parsers.min.js")));
 
 /// Answers `GET console.css`.
-pub fn style(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn style(_: &Call<'_>) -> Result<Step> {
     STYLE.answer()
 }
 
 /// Answers `GET console.js`.
-pub fn script(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn script(_: &Call<'_>) -> Result<Step> {
     SCRIPT.answer()
 }
 
 /// Answers `GET icon.svg`.
-pub fn icon(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn icon(_: &Call<'_>) -> Result<Step> {
     ICON.answer()
 }

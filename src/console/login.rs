@@ -18,7 +18,7 @@ use crate::http::reply::Reply;
 
 /// Answers a request that was refused because of a missing login or permission. A browser that asked for a page gets
 /// the login form or an explanation; all other clients get `refusal`.
-pub fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
+pub(crate) fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
     if call.route.refusal_page.is_none() {
         return Ok(Step::Answer(refusal));
     }
@@ -41,7 +41,7 @@ pub fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
 
 /// Answers `GET login` and `GET logout`. There are no pages at these addresses, so the browser is redirected to the
 /// overview.
-pub fn redirect_to_overview(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn redirect_to_overview(call: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(redirect(call).unwrap_or_else(|| Reply::redirect("./"))))
 }
 

@@ -56,13 +56,13 @@ fn page(path: &'static str, access: Access) -> Route {
 
 /// Creates the counters for answered requests, one for each route. A request to a route that also registers instances
 /// never counts as a heartbeat.
-pub fn traffic() -> Traffic {
+pub(crate) fn traffic() -> Traffic {
     Traffic::new(ROUTES.iter().map(|route| (route.method.as_str(), &*route.path, route.has_only_beats())))
 }
 
 impl Router {
     /// Creates the router for the API and the console, on a server that accepts at most `max_connections` connections.
-    pub fn new(app: Arc<App>, max_connections: usize) -> Self {
+    pub(crate) fn new(app: Arc<App>, max_connections: usize) -> Self {
         Self::with_routes(&ROUTES, app, max_connections)
     }
 }

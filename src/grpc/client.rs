@@ -29,7 +29,7 @@ const MAX_WAITING: usize = 4;
 
 /// What a client says about itself in its first message.
 #[derive(Debug)]
-pub struct Introduction {
+pub(crate) struct Introduction {
     /// Name of the client's application, if it has one.
     pub app: Option<Box<str>>,
     /// How long the client's instances wait for its return after the connection has ended, in ms.
@@ -37,7 +37,7 @@ pub struct Introduction {
 }
 
 /// A client with an open connection.
-pub struct Client {
+pub(crate) struct Client {
     /// Number of the connection. No other connection of this process has the same one.
     pub number: u64,
     /// The TCP connection.
@@ -73,7 +73,7 @@ pub struct Client {
 
 impl Client {
     /// Creates a client that has connected at `now_ms`.
-    pub fn new(number: u64, conn: Arc<Conn>, now_ms: u64) -> Self {
+    pub(crate) fn new(number: u64, conn: Arc<Conn>, now_ms: u64) -> Self {
         Self {
             number,
             conn,
@@ -97,7 +97,7 @@ impl Client {
 
     /// Records what the client says about itself. From now on, it may keep its connection open without a time limit.
     /// Only the first call has an effect.
-    pub fn introduce(&self, introduction: Introduction) {
+    pub(crate) fn introduce(&self, introduction: Introduction) {
         if self.introduction.set(introduction).is_ok() {
             self.conn.keep_open();
         }
@@ -105,7 +105,7 @@ impl Client {
 
     /// Returns what the client has said about itself. If it has said nothing yet, this waits a short time for it, and
     /// then returns `None`.
-    pub async fn introduction(&self) -> Option<&Introduction> {
+    pub(crate) async fn introduction(&self) -> Option<&Introduction> {
         match self.introduction.get() {
             Some(known) => Some(known),
             None => Box::pin(timeout(SETUP_WAIT, self.introduction.wait())).await.ok(),
@@ -140,25 +140,25 @@ impl Client {
     }
 
     /// Records that a message of the client has arrived at `now_ms`.
-    pub fn hear(&self, now_ms: u64) {
+    pub(crate) fn hear(&self, now_ms: u64) {
         self.heard_ms.fetch_max(now_ms, Ordering::Relaxed);
         self.is_heard.store(true, Ordering::Relaxed);
         self.is_asked.store(false, Ordering::Relaxed);
     }
 
     /// Returns for how many ms the client has sent nothing.
-    pub fn silent_ms(&self, now_ms: u64) -> u64 {
+    pub(crate) fn silent_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.heard_ms.load(Ordering::Relaxed))
     }
 
     /// Returns a new number for a request of this node to this client.
-    pub fn next_request(&self) -> u64 {
+    pub(crate) fn next_request(&self) -> u64 {
         self.next_request.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Opens the stream for requests of this node. An earlier stream of the same connection ends. Returns the receiver
     /// of these requests, and a value that stands for this stream in [`end_stream`](Self::end_stream).
-    pub fn open_stream(&self) -> (mpsc::Receiver<Payload>, mpsc::WeakSender<Payload>) {
+    pub(crate) fn open_stream(&self) -> (mpsc::Receiver<Payload>, mpsc::WeakSender<Payload>) {
         let (sender, receiver) = mpsc::channel(MAX_WAITING);
         let weak = sender.downgrade();
         *self.requests.lock() = Some(sender);
@@ -167,7 +167,7 @@ impl Client {
 
     /// Ends a stream for requests of this node. The connection stays open. If the client has opened another stream
     /// since, that one stays open too.
-    pub fn end_stream(&self, stream: &mpsc::WeakSender<Payload>) {
+    pub(crate) fn end_stream(&self, stream: &mpsc::WeakSender<Payload>) {
         let mut current = self.requests.lock();
         if current.as_ref().is_some_and(|current| stream.upgrade().is_some_and(|ended| ended.same_channel(current))) {
             *current = None;
@@ -175,7 +175,7 @@ impl Client {
     }
 
     /// Sends a request of this node to the client. Does nothing if the client has no stream or doesn't read it.
-    pub fn send(&self, request: Payload) {
+    pub(crate) fn send(&self, request: Payload) {
         if let Some(sender) = &*self.requests.lock() {
             let _ = sender.try_send(request);
         }
@@ -183,7 +183,7 @@ impl Client {
 
     /// Records that the client is being asked for a sign of life. Returns `false` if it was asked before and has sent
     /// nothing since.
-    pub fn begin_question(&self) -> bool {
+    pub(crate) fn begin_question(&self) -> bool {
         !self.is_asked.swap(true, Ordering::Relaxed)
     }
 }

@@ -26,7 +26,7 @@ const STALL_MS: u64 = 2_000;
 
 impl Grpc {
     /// Checks all clients and orphans again and again. This function never returns.
-    pub async fn watch(self: Arc<Self>) {
+    pub(crate) async fn watch(self: Arc<Self>) {
         self.instances.listen_to_members();
         let mut sweep_ms = self.app.clock.now_ms();
         let (mut reading_since_ms, mut referral) = (sweep_ms, None);

@@ -103,7 +103,7 @@ impl Payload {
     }
 
     /// Returns a header, such as the token of a client that has logged in.
-    pub fn header(&self, name: &str) -> Option<&str> {
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.metadata.as_ref()?.headers.get(name).map(String::as_str)
     }
 

@@ -23,7 +23,7 @@ const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
 
 impl Grpc {
     /// Sends new lists to subscribers when they are due. This function never returns.
-    pub async fn notify(self: Arc<Self>) {
+    pub(crate) async fn notify(self: Arc<Self>) {
         let streams = self.app.push.streams();
         loop {
             // When a service has changed, don't wait for the whole tick, because the first change is sent at once.

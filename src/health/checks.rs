@@ -6,10 +6,10 @@
 
 mod http;
 mod mysql;
-pub mod params;
+pub(crate) mod params;
 pub(crate) mod reach;
-pub mod result;
-pub mod schedule;
+pub(crate) mod result;
+pub(crate) mod schedule;
 mod target;
 mod tcp;
 
@@ -37,7 +37,7 @@ use result::{CheckResult, Finding};
 use schedule::{Job, Schedule};
 
 /// Maximum number of health checks that run at the same time. Each health check needs a socket.
-pub const IN_FLIGHT: usize = 512;
+pub(crate) const IN_FLIGHT: usize = 512;
 /// Maximum number of threads that resolve host names. They only start if an instance is registered with a host name
 /// instead of an IP address.
 const LOOKUP_THREADS: usize = 16;
@@ -48,7 +48,7 @@ const IDLE_TICK_MS: u64 = 500;
 pub(super) type IsCutOff = Box<dyn Fn(u64) -> bool + Send>;
 
 /// Handle for the thread that runs the health checks.
-pub struct Checks {
+pub(crate) struct Checks {
     stop: Arc<Notify>,
     thread: JoinHandle<()>,
 }
@@ -100,7 +100,7 @@ impl Checks {
     }
 
     /// Stops the thread and waits until it has ended. Running checks are cancelled.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         self.stop.notify_one();
         if self.thread.join().is_err() {
             tracing::error!("the thread for health checks has panicked");

@@ -7,7 +7,7 @@ use crate::telemetry::daily::DailyCounter;
 
 /// Counters of the health checks. Any thread can read them at any time.
 #[derive(Debug, Default)]
-pub struct HealthCounters {
+pub(crate) struct HealthCounters {
     paused_ms: AtomicU64,
     checks: [DailyCounter; 3],
     skipped_checks: AtomicU64,
@@ -15,17 +15,17 @@ pub struct HealthCounters {
 
 impl HealthCounters {
     /// Returns for how many ms in total the process has been paused since its start, for example by SIGSTOP.
-    pub fn paused_ms(&self) -> u64 {
+    pub(crate) fn paused_ms(&self) -> u64 {
         self.paused_ms.load(Ordering::Relaxed)
     }
 
     /// Returns the number of finished checks of this type since the start, successful or not.
-    pub fn checks(&self, kind: CheckType) -> u64 {
+    pub(crate) fn checks(&self, kind: CheckType) -> u64 {
         self.of(kind).total()
     }
 
     /// Returns the number of finished checks of this type since midnight, local time.
-    pub fn checks_today(&self, kind: CheckType) -> u64 {
+    pub(crate) fn checks_today(&self, kind: CheckType) -> u64 {
         self.of(kind).today()
     }
 

@@ -21,7 +21,7 @@ use crate::registry::{Registry, Service};
 const ROUNDS: u32 = 4;
 
 /// Searches at regular intervals for services and clusters without instances, so that they can be removed.
-pub struct Sweep {
+pub(crate) struct Sweep {
     next_ms: u64,
     period_ms: u64,
     services: Streaks<ServiceKey>,
@@ -49,14 +49,14 @@ fn is_configured(service: &Service) -> bool {
 impl Sweep {
     /// Creates a regular search for empty services and clusters. The first search is `delay_ms` after `now_ms`, and the
     /// next ones follow every `period_ms`.
-    pub fn new(now_ms: u64, delay_ms: u64, period_ms: u64) -> Self {
+    pub(crate) fn new(now_ms: u64, delay_ms: u64, period_ms: u64) -> Self {
         let (services, clusters) = Default::default();
         Self { next_ms: now_ms + delay_ms, period_ms: period_ms.max(1), services, clusters }
     }
 
     /// Searches for empty services and clusters if it is time for that. Returns the commands that remove those that
     /// have been empty for long enough.
-    pub fn tick(&mut self, now_ms: u64, registry: &Registry, is_owner: &dyn Fn(&str) -> bool) -> Vec<Command> {
+    pub(crate) fn tick(&mut self, now_ms: u64, registry: &Registry, is_owner: &dyn Fn(&str) -> bool) -> Vec<Command> {
         if now_ms < self.next_ms {
             return Vec::new();
         }

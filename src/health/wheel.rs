@@ -17,7 +17,7 @@ struct Entry<T> {
 }
 
 /// A collection of items with deadlines, which returns each item soon after its deadline and never before.
-pub struct Wheel<T> {
+pub(crate) struct Wheel<T> {
     buckets: Vec<Vec<Entry<T>>>,
     /// Number of the next bucket whose items will be returned. Bucket 0 is due at time 0, and each further bucket is
     /// due 50 ms after the previous one.
@@ -27,22 +27,22 @@ pub struct Wheel<T> {
 
 impl<T> Wheel<T> {
     /// Creates a timing wheel without items. `now_ms` is the current time.
-    pub fn new(now_ms: u64) -> Self {
+    pub(crate) fn new(now_ms: u64) -> Self {
         Self { buckets: (0..BUCKETS).map(|_| Vec::new()).collect(), next: now_ms / BUCKET_MS, len: 0 }
     }
 
     /// Returns the number of items.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
     /// Returns whether there are no items.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len == 0
     }
 
     /// Adds an item. [`tick`](Self::tick) returns the item soon after `deadline_ms`, and never before.
-    pub fn insert(&mut self, deadline_ms: u64, item: T) {
+    pub(crate) fn insert(&mut self, deadline_ms: u64, item: T) {
         // An item with a distant deadline is put into the last bucket. When `tick` empties this bucket, it finds that
         // the item is too early and inserts it again.
         let furthest = self.next + BUCKETS as u64 - 1;
@@ -52,7 +52,7 @@ impl<T> Wheel<T> {
     }
 
     /// Removes and returns the items whose deadlines have passed at `now_ms`, each with its deadline.
-    pub fn tick(&mut self, now_ms: u64) -> Vec<(u64, T)> {
+    pub(crate) fn tick(&mut self, now_ms: u64) -> Vec<(u64, T)> {
         let end = now_ms / BUCKET_MS;
         let mut due = Vec::new();
         // If more time has passed than all buckets together cover, empty each bucket only once.

@@ -31,7 +31,7 @@ pub(crate) fn origin(call: &Call<'_>) -> String {
 }
 
 /// Handles `GET /actuator`: answers with links to the parts of `/actuator` that clients can read.
-pub fn links(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn links(call: &Call<'_>) -> Result<Step> {
     let base = format!("{}{}/actuator", origin(call), call.app.context.trim_end_matches('/'));
     let actuator = &call.app.actuator;
     let all = [
@@ -54,7 +54,7 @@ pub fn links(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /actuator/health`: answers `UP` as long as the process can answer at all, as Nacos does. Orchestrators
 /// use this answer to decide whether to restart a process. Another path, `/v1/console/health/readiness`, says whether
 /// the node is ready for clients.
-pub fn health(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn health(_: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(up()))
 }
 
@@ -68,7 +68,7 @@ fn up() -> Reply {
 }
 
 /// Handles `GET /actuator/info`: answers with the version of nacre, or with status 404 if the settings hide it.
-pub fn info(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn info(call: &Call<'_>) -> Result<Step> {
     if !call.app.actuator.info {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     }
@@ -78,7 +78,7 @@ pub fn info(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET /actuator/prometheus`: answers with the metrics, or with status 404 if the settings hide them.
-pub fn prometheus(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn prometheus(call: &Call<'_>) -> Result<Step> {
     if !call.app.actuator.prometheus {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     }
@@ -91,7 +91,7 @@ pub fn prometheus(call: &Call<'_>) -> Result<Step> {
 
 /// Answers requests on the separate port for metrics, which needs no login. Every path works with and without the
 /// context path: `/nacos/actuator/prometheus` and `/actuator/prometheus` give the same answer.
-pub struct MetricsServer {
+pub(crate) struct MetricsServer {
     /// The context path, which all paths of the API begin with, such as `/nacos`. It may be empty.
     pub context: String,
     /// The function that collects the metrics.
@@ -100,7 +100,7 @@ pub struct MetricsServer {
 
 impl MetricsServer {
     /// Answers one request. The body of the request is ignored.
-    pub async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let reply = self.reply(request.method(), request.uri().path()).await;
         reply.into_response(request.method(), request.headers())
     }

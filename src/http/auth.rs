@@ -1,15 +1,15 @@
 //! Finds the token or the password in an HTTP request, lets `api::admit` decide about the request, and turns a denial
 //! into an answer (`spec/auth.md` 3). The modules below this one handle logins and accounts.
 
-pub mod access;
+pub(crate) mod access;
 mod forms;
-pub mod login;
+pub(crate) mod login;
 pub(crate) mod oidc;
-pub mod peer;
-pub mod permissions;
-pub mod roles;
-pub mod session;
-pub mod users;
+pub(crate) mod peer;
+pub(crate) mod permissions;
+pub(crate) mod roles;
+pub(crate) mod session;
+pub(crate) mod users;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -147,13 +147,13 @@ pub(crate) fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
 
 impl Auth {
     /// Returns the user whose valid token is in the request. The rights of that user are not checked.
-    pub fn user(&self, call: &Call<'_>) -> Option<Arc<str>> {
+    pub(crate) fn user(&self, call: &Call<'_>) -> Option<Arc<str>> {
         self.user_of(call.app, &token_of(call)?)
     }
 
     /// Whether the console offers `user` something that needs the rights `access` with these parameters. `user` is
     /// `None` for a caller who is not logged in.
-    pub fn allows(&self, app: &App, user: Option<&str>, access: Access, params: &Params<'_>) -> bool {
+    pub(crate) fn allows(&self, app: &App, user: Option<&str>, access: Access, params: &Params<'_>) -> bool {
         let is_form = access.changes(&hyper::Method::POST) && self.guards(Area::Admin);
         let need = Need { status: None, area: if is_form { Area::Admin } else { Area::Console }, access };
         let login = || user.map(|user| accounts::login(app, user)).into();

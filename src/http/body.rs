@@ -11,7 +11,7 @@ use crate::net::conn::Conn;
 
 /// The reason why a request body could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BodyError {
+pub(crate) enum BodyError {
     /// The body is longer than the limit, or its `Content-Length` announces that it will be. The answer has status 413.
     TooLarge {
         /// The limit in bytes.
@@ -39,7 +39,7 @@ impl std::error::Error for BodyError {}
 /// # Errors
 /// If the `Content-Length` is above `limit_bytes`, this fails before it reads anything. After an error the rest of the
 /// body is still unread, so the server closes the connection after its answer.
-pub async fn read(body: Incoming, limit_bytes: usize, conn: &Conn) -> Result<Bytes, BodyError> {
+pub(crate) async fn read(body: Incoming, limit_bytes: usize, conn: &Conn) -> Result<Bytes, BodyError> {
     let whole = collect(body, limit_bytes, conn).await?;
     conn.body_read();
     Ok(whole)

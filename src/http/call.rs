@@ -34,7 +34,7 @@ const CLIENT_VERSION: HeaderName = HeaderName::from_static("client-version");
 pub(super) const CLIENT_AGENT: HeaderName = HeaderName::from_static("nacre-client-agent");
 
 /// A request with its parameters, as a handler receives it.
-pub struct Call<'a> {
+pub(crate) struct Call<'a> {
     /// The registry and the other parts of this node that handlers use.
     pub app: &'a Arc<App>,
     /// The row in the table of routes that matches the request.
@@ -59,7 +59,7 @@ pub struct Call<'a> {
 
 /// The proven identity of a caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Caller {
+pub(crate) enum Caller {
     /// The caller is unknown, because authentication is off or the route is open to everybody.
     Anybody,
     /// Another member of the cluster.
@@ -83,7 +83,7 @@ impl Caller {
 
 /// What the router has to do next to answer a request. A handler returns the first step. Some steps return another step
 /// when they are done.
-pub enum Step {
+pub(crate) enum Step {
     /// Send this answer to the client.
     Answer(Reply),
     /// Run this slow closure on a worker thread. The closure returns another step, which the router carries out next.
@@ -103,20 +103,20 @@ pub enum Step {
 }
 
 /// A slow closure that must not run on the threads of the async runtime. It returns what the router has to do next.
-pub type Work = Box<dyn FnOnce() -> Result<Step> + Send>;
+pub(crate) type Work = Box<dyn FnOnce() -> Result<Step> + Send>;
 
 /// A function that handles the requests of one route.
-pub type Handler = fn(&Call<'_>) -> Result<Step>;
+pub(crate) type Handler = fn(&Call<'_>) -> Result<Step>;
 
 impl Step {
     /// Makes the router answer with this JSON text.
-    pub fn json(body: impl Into<Bytes>) -> Result<Step> {
+    pub(crate) fn json(body: impl Into<Bytes>) -> Result<Step> {
         Ok(Step::Answer(Reply::json(body)))
     }
 }
 
 /// The name of the service that a request is about. The service itself may not exist.
-pub struct RequestedService<'a> {
+pub(crate) struct RequestedService<'a> {
     /// The namespace of the service. It is `public` if the request names none.
     pub namespace: &'a str,
     /// The name of the service with its group, in the form `group@@name`.
@@ -125,7 +125,7 @@ pub struct RequestedService<'a> {
 
 impl RequestedService<'_> {
     /// Returns the key under which the registry stores the service.
-    pub fn key(&self) -> ServiceKey {
+    pub(crate) fn key(&self) -> ServiceKey {
         ServiceKey::new(self.namespace, &self.name)
     }
 }
@@ -190,7 +190,7 @@ impl<'a> Call<'a> {
     }
 
     /// Returns the type and version of the client software, such as the Java client 1.4.2 (`spec/instance-api.md` 1.4).
-    pub fn agent(&self) -> Agent {
+    pub(crate) fn agent(&self) -> Agent {
         // If another node has forwarded the request, this header contains the `User-Agent` of the client.
         if let Some(agent) = self.app.is_member().then(|| self.headers.get(CLIENT_AGENT)).flatten() {
             return Agent::parse(agent.to_str().unwrap_or_default(), "");
@@ -199,7 +199,7 @@ impl<'a> Call<'a> {
     }
 
     /// Whether the request is a heartbeat of an instance.
-    pub fn is_beat(&self) -> bool {
+    pub(crate) fn is_beat(&self) -> bool {
         match self.route.heartbeats {
             Heartbeats::None => false,
             Heartbeats::All => true,
@@ -209,7 +209,7 @@ impl<'a> Call<'a> {
 
     /// Returns the name and version of the software that has sent the request, such as `Nacos-Java-Client:v1.4.2`. If
     /// another node has forwarded the request, this is the software of that node, not of the client.
-    pub fn agent_text(&self) -> &str {
+    pub(crate) fn agent_text(&self) -> &str {
         agent_text(self.headers)
     }
 
@@ -222,7 +222,7 @@ impl<'a> Call<'a> {
     }
 
     /// Returns the parameter `namespaceId`. If it is missing, returns the default namespace `public`.
-    pub fn namespace(&self) -> &str {
+    pub(crate) fn namespace(&self) -> &str {
         namespace(&self.params)
     }
 
@@ -230,7 +230,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the name is missing or doesn't have the form `group@@name`.
-    pub fn service(&self) -> Result<RequestedService<'_>> {
+    pub(crate) fn service(&self) -> Result<RequestedService<'_>> {
         let named = self.service_unchecked()?;
         check_format(&named.name)?;
         Ok(named)
@@ -241,7 +241,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the name is missing.
-    pub fn service_unchecked(&self) -> Result<RequestedService<'_>> {
+    pub(crate) fn service_unchecked(&self) -> Result<RequestedService<'_>> {
         let name = grouped_name(&self.params).ok_or_else(|| Error::Input("Param 'serviceName' is required.".into()))?;
         Ok(RequestedService { namespace: self.namespace(), name })
     }
@@ -250,7 +250,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Refused`] when the parameter is missing.
-    pub fn present(&self, name: &str) -> Result<&str> {
+    pub(crate) fn present(&self, name: &str) -> Result<&str> {
         self.params.raw(name).ok_or_else(|| missing(name, "String"))
     }
 
@@ -259,7 +259,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Refused`] when the value is not one of these words.
-    pub fn boolean(&self, name: &str, default: bool) -> Result<bool> {
+    pub(crate) fn boolean(&self, name: &str, default: bool) -> Result<bool> {
         let Some(text) = self.params.get(name) else { return Ok(default) };
         number::switch_word(text).ok_or_else(|| Error::Refused(format!("Invalid boolean value [{text}]")))
     }
@@ -269,14 +269,14 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the parameter is missing.
-    pub fn dom(&self) -> Result<RequestedService<'_>> {
+    pub(crate) fn dom(&self) -> Result<RequestedService<'_>> {
         let name = grouped_dom(&self.params).ok_or_else(|| Error::Input("Param 'dom' is required.".into()))?;
         Ok(RequestedService { namespace: self.namespace(), name })
     }
 
     /// Returns the name of the cluster that a request is about. In Nacos, the instances of a service are divided into
     /// named clusters. The name is in the parameter `clusterName` or `cluster`. If both are missing, it is `DEFAULT`.
-    pub fn cluster(&self) -> &str {
+    pub(crate) fn cluster(&self) -> &str {
         let given = |name| self.params.given(name);
         given("clusterName").or_else(|| given("cluster")).unwrap_or(DEFAULT_CLUSTER)
     }
@@ -285,7 +285,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the parameter is missing or blank.
-    pub fn ip(&self) -> Result<&str> {
+    pub(crate) fn ip(&self) -> Result<&str> {
         self.params.given("ip").ok_or_else(|| Error::Input("Param 'ip' is required.".into()))
     }
 
@@ -293,7 +293,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the parameter is missing or not a number.
-    pub fn integer(&self, name: &str) -> Result<i32> {
+    pub(crate) fn integer(&self, name: &str) -> Result<i32> {
         let text = self.params.required(name)?;
         number::integer(text).ok_or_else(|| not_a_number(text))
     }
@@ -302,7 +302,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the value is not a number.
-    pub fn integer_or(&self, name: &str, default: i32) -> Result<i32> {
+    pub(crate) fn integer_or(&self, name: &str, default: i32) -> Result<i32> {
         self.params.given(name).map_or(Ok(default), |text| number::integer(text).ok_or_else(|| not_a_number(text)))
     }
 
@@ -310,14 +310,14 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the value is not a number.
-    pub fn decimal(&self, name: &str) -> Result<Option<f64>> {
+    pub(crate) fn decimal(&self, name: &str) -> Result<Option<f64>> {
         let parse = |text| number::decimal(text).ok_or_else(|| not_a_number(text));
         self.params.given(name).map(parse).transpose()
     }
 
     /// Returns a boolean parameter, or `None` if the parameter is missing. The words `true`, `on`, `yes`, `y` and `t`
     /// count as `true`, and any other value counts as `false`. Below `/v2` and `/v3`, `1` is `true` too.
-    pub fn word(&self, name: &str) -> Option<bool> {
+    pub(crate) fn word(&self, name: &str) -> Option<bool> {
         self.params.given(name).map(|text| number::word(text) || self.route.is_wrapped && text == "1")
     }
 }
@@ -373,11 +373,11 @@ fn is_blank(text: &str) -> bool {
 
 /// Returns the error for a missing parameter. Its message is the same as in Spring, the web framework of Nacos. `kind`
 /// is the Java type of the parameter, such as `String`.
-pub fn missing(name: &str, kind: &str) -> Error {
+pub(crate) fn missing(name: &str, kind: &str) -> Error {
     Error::Refused(format!("Required request parameter '{name}' for method parameter type {kind} is not present"))
 }
 
 /// Returns the error for a parameter that should be a number. Its message is the same as in Nacos.
-pub fn not_a_number(text: &str) -> Error {
+pub(crate) fn not_a_number(text: &str) -> Error {
     Error::Input(format!("For input string: \"{text}\""))
 }

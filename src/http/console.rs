@@ -1,7 +1,7 @@
 //! Handles requests to `/v1/console`, by which health probes and the console of Nacos ask for the state of this node
 //! (`spec/operator-api.md` 6).
 
-pub mod namespaces;
+pub(crate) mod namespaces;
 
 use super::call::{Call, Step};
 use super::reply::Reply;
@@ -10,18 +10,18 @@ use crate::wire::json;
 
 /// The version of Nacos whose API nacre implements. When a client or the console of Nacos asks for the version of the
 /// server, nacre answers with this one.
-pub const NACOS_VERSION: &str = "1.4.8";
+pub(crate) const NACOS_VERSION: &str = "1.4.8";
 
 /// Handles `GET /v1/console/health/liveness`: answers `OK` as long as the process can answer at all. [`readiness`] says
 /// whether the node is ready for clients.
-pub fn liveness(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn liveness(_: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(Reply::text("OK")))
 }
 
 /// Handles `GET /v1/console/health/readiness`: answers `OK` if this node is ready for clients, and otherwise with
 /// status 500 and the [reason](super::call::App::unready). A Nacos node answers `OK` even while it still refuses
 /// clients.
-pub fn readiness(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn readiness(call: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(match unready(call)? {
         None => Reply::text("OK"),
         Some(reason) => Reply::not_ready(&format!("Naming is not in readiness: {reason}")),
@@ -39,7 +39,7 @@ pub(super) fn startup_mode(call: &Call<'_>) -> &'static str {
 }
 
 /// Handles `GET /v1/console/server/state`: answers with the version, and says whether this node belongs to a cluster.
-pub fn state(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn state(call: &Call<'_>) -> Result<Step> {
     let alone = startup_mode(call);
     let mut body = format!("{{\"version\":\"{NACOS_VERSION}\",\"standalone_mode\":\"{alone}\",\"function_mode\":");
     let mut mode = Vec::new();

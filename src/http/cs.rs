@@ -31,7 +31,7 @@ use crate::model::configuration::{Condition, Configuration, Key, Kind, detail};
 use crate::wire::answer::{self, Envelope};
 use crate::wire::configuration::{self, Api, rule};
 use crate::wire::wrapped;
-pub use listener::listen;
+pub(crate) use listener::listen;
 
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 const CAS_MD5: HeaderName = HeaderName::from_static("casmd5");
@@ -114,7 +114,7 @@ fn private_json(body: Vec<u8>) -> Result<Step> {
 }
 
 /// Handles `GET /v1/cs/configs`: answers with a text, unless a parameter asks for something else.
-pub fn show(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
     if has(call, "search", "accurate") || has(call, "search", "blur") {
         search::in_1x(call)
     } else if has(call, "export", "true") || has(call, "exportV2", "true") {
@@ -199,7 +199,7 @@ fn show_beta(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `POST /v1/cs/configs`: publishes a text, unless a parameter asks for an import or a clone.
-pub fn publish(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn publish(call: &Call<'_>) -> Result<Step> {
     if has(call, "import", "true") {
         return transfer::import(call);
     }

@@ -14,7 +14,7 @@ use crate::model::plain_name;
 use crate::wire::{answer, targets};
 
 /// The path at which Prometheus gets the list of instances. Requests for all paths below this one also go to [`show`].
-pub const ROOT: &str = "/prometheus";
+pub(crate) const ROOT: &str = "/prometheus";
 /// The size of the largest answer in bytes. This list has no pages, so it needs room for a million instances.
 const MAX_BYTES: usize = 4 * answer::MAX_BYTES;
 
@@ -29,7 +29,7 @@ struct Scope {
 }
 
 /// Handles `GET /prometheus` and all paths below it.
-pub fn show(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
     let Path::Inside(path) = path::resolve(call.path, &call.app.context) else {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     };

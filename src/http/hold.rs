@@ -29,7 +29,7 @@ const SHARE_OF_ADDRESS: usize = 2;
 
 /// Limits how many long polls may wait at the same time, in total and for each client address.
 #[derive(Debug)]
-pub struct Holds {
+pub(crate) struct Holds {
     places: Semaphore,
     of_address: usize,
     /// How many long polls of each client address are waiting. Addresses without a waiting one are not in the map.
@@ -57,7 +57,7 @@ impl Drop for Place<'_> {
 
 impl Holds {
     /// Creates the limits on long polls for a server that accepts at most `max_connections` connections.
-    pub fn of(max_connections: usize) -> Self {
+    pub(crate) fn of(max_connections: usize) -> Self {
         let places = (max_connections / SHARE_OF_CONNECTIONS).max(1);
         Self::new(places, (places / SHARE_OF_ADDRESS).max(1))
     }

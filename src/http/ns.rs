@@ -7,13 +7,13 @@
 //! `routes` says which handler belongs to which path.
 
 pub(super) mod argument;
-pub mod catalog;
-pub mod cluster;
-pub mod distro;
-pub mod health;
-pub mod instance;
-pub mod legacy;
-pub mod operator;
+pub(crate) mod catalog;
+pub(crate) mod cluster;
+pub(crate) mod distro;
+pub(crate) mod health;
+pub(crate) mod instance;
+pub(crate) mod legacy;
+pub(crate) mod operator;
 pub(super) mod pattern;
-pub mod raft;
-pub mod service;
+pub(crate) mod raft;
+pub(crate) mod service;

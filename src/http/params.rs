@@ -19,7 +19,7 @@ pub(super) use form::uploaded_file;
 
 /// The maximum number of parameters in one request, in the query and the form together. Further parameters are ignored,
 /// as in Nacos.
-pub const MAX_PARAMS: usize = 10_000;
+pub(crate) const MAX_PARAMS: usize = 10_000;
 
 /// The initial capacity for the parameters of a request. A registration by the Java client has 10 parameters.
 const USUAL_PARAMS: usize = 10;
@@ -42,7 +42,7 @@ pub struct Params<'a> {
 
 /// The format in which a request body contains parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BodyParams {
+pub(crate) enum BodyParams {
     /// The body contains no parameters. The method or the content type doesn't allow them.
     None,
     /// The content type is `application/x-www-form-urlencoded`, and the method is PUT, PATCH, DELETE or POST.
@@ -54,7 +54,7 @@ pub enum BodyParams {
 impl BodyParams {
     /// Returns where a request with this method and content type has its parameters, by the rules in
     /// `spec/instance-api.md` 1.1. Nacos 1.4.4 and later ignore forms in `POST` requests, but nacre reads them.
-    pub fn of(method: &Method, content_type: Option<&HeaderValue>) -> Self {
+    pub(crate) fn of(method: &Method, content_type: Option<&HeaderValue>) -> Self {
         if !matches!(*method, Method::POST | Method::PUT | Method::PATCH | Method::DELETE) {
             return BodyParams::None;
         }
@@ -74,7 +74,7 @@ fn media_type(content_type: &HeaderValue) -> &[u8] {
 
 impl<'a> Params<'a> {
     /// Reads the parameters in the query of a URL.
-    pub fn of_query(query: Option<&'a str>) -> Self {
+    pub(crate) fn of_query(query: Option<&'a str>) -> Self {
         Self::read(&Method::GET, query, None, &[]).unwrap_or_default()
     }
 
@@ -173,13 +173,13 @@ impl<'a> Params<'a> {
 
     /// Returns the value of a parameter, or `None` when the parameter is missing. Blanks at the ends of the value are
     /// kept.
-    pub fn raw(&self, name: &str) -> Option<&str> {
+    pub(crate) fn raw(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_ref())
     }
 
     /// Returns the value of a parameter without blanks at its ends. The result may be empty. Returns `None` when the
     /// parameter is missing.
-    pub fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.raw(name).map(trim)
     }
 
@@ -194,7 +194,7 @@ impl<'a> Params<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the parameter is missing or was sent with an empty value.
-    pub fn required(&self, name: &str) -> Result<&str> {
+    pub(crate) fn required(&self, name: &str) -> Result<&str> {
         match self.raw(name) {
             None | Some("") => Err(Error::Input(format!("Param '{name}' is required."))),
             Some(value) => Ok(trim(value)),
@@ -203,7 +203,7 @@ impl<'a> Params<'a> {
 
     /// Returns the value of a parameter without blanks at its ends, or `default` when the parameter is missing or
     /// blank.
-    pub fn optional<'s>(&'s self, name: &str, default: &'s str) -> &'s str {
+    pub(crate) fn optional<'s>(&'s self, name: &str, default: &'s str) -> &'s str {
         self.given(name).unwrap_or(default)
     }
 

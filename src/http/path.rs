@@ -6,7 +6,7 @@ use super::percent::unescape;
 
 /// A request path after decoding.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Path<'a> {
+pub(crate) enum Path<'a> {
     /// The path is below the context path, such as `/nacos`. The value is the decoded rest without a slash at its end:
     /// `/nacos/v1/ns/instance/` gives `/v1/ns/instance`. The context path itself gives `/`.
     Inside(Cow<'a, str>),
@@ -22,7 +22,7 @@ pub enum Path<'a> {
 
 /// Decodes the path `raw` of a request and removes the context path `context`, such as `/nacos`. If `context` is empty
 /// or `/`, there is nothing to remove.
-pub fn resolve<'a>(raw: &'a str, context: &str) -> Path<'a> {
+pub(crate) fn resolve<'a>(raw: &'a str, context: &str) -> Path<'a> {
     let decoded = match decode(raw) {
         Ok(decoded) => decoded,
         Err(fault) => return Path::Refused(fault),

@@ -5,7 +5,7 @@ mod configuration;
 mod failure;
 mod like_2;
 
-pub use failure::Failure;
+pub(crate) use failure::Failure;
 
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -65,7 +65,7 @@ const FOR_A_YEAR: HeaderValue = HeaderValue::from_static("public, max-age=315360
 
 /// The type of a file that the pages of the web console use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum File {
+pub(crate) enum File {
     /// A CSS file.
     Style,
     /// A JavaScript file.
@@ -77,7 +77,7 @@ pub enum File {
 /// An answer to a request. [`Reply::into_response`] turns it into an HTTP response, which also depends on the method
 /// and the headers of the request.
 #[derive(Debug, Clone)]
-pub struct Reply {
+pub(crate) struct Reply {
     status: StatusCode,
     content_type: Option<HeaderValue>,
     /// The standard headers, of which the first is a content type. Copying a finished map costs much less than filling one.
@@ -121,17 +121,17 @@ impl Reply {
     }
 
     /// Creates the answer `ok`. Nacos clients compare the body with this word.
-    pub fn ok() -> Self {
+    pub(crate) fn ok() -> Self {
         Self::text("ok")
     }
 
     /// A plain text with status 200.
-    pub fn text(body: impl Into<Bytes>) -> Self {
+    pub(crate) fn text(body: impl Into<Bytes>) -> Self {
         Self::new(StatusCode::OK, Some(TEXT), body)
     }
 
     /// A JSON text with status 200.
-    pub fn json(body: impl Into<Bytes>) -> Self {
+    pub(crate) fn json(body: impl Into<Bytes>) -> Self {
         Self::new(StatusCode::OK, Some(JSON), body)
     }
 
@@ -151,24 +151,24 @@ impl Reply {
     }
 
     /// A page of the web console.
-    pub fn page(html: impl Into<Bytes>) -> Self {
+    pub(crate) fn page(html: impl Into<Bytes>) -> Self {
         Self { headers: PAGE_HEADERS.into(), ..Self::new(StatusCode::OK, Some(HTML), html) }
     }
 
     /// Creates a page of the web console with status 404, which says that something doesn't exist.
-    pub fn missing_page(html: impl Into<Bytes>) -> Self {
+    pub(crate) fn missing_page(html: impl Into<Bytes>) -> Self {
         Self { status: StatusCode::NOT_FOUND, ..Self::page(html) }
     }
 
     /// Creates a page of the web console that explains `error`. Its status code is the one that the API uses for this
     /// error.
-    pub fn failed_page(error: &Error, html: impl Into<Bytes>) -> Self {
+    pub(crate) fn failed_page(error: &Error, html: impl Into<Bytes>) -> Self {
         Self { status: Self::error(error).status, ..Self::page(html) }
     }
 
     /// Creates the answer with a file of the web console, such as its style sheet. The URL of the file changes whenever
     /// its content changes, so browsers may cache it for a year.
-    pub fn asset(file: File, text: &'static str) -> Self {
+    pub(crate) fn asset(file: File, text: &'static str) -> Self {
         let content_type = HeaderValue::from_static(match file {
             File::Style => "text/css;charset=UTF-8",
             File::Script => "text/javascript;charset=UTF-8",
@@ -179,7 +179,7 @@ impl Reply {
     }
 
     /// Creates an answer with a JSON text and the content type that Spring Boot uses below `/actuator`.
-    pub fn actuator(body: impl Into<Bytes>) -> Self {
+    pub(crate) fn actuator(body: impl Into<Bytes>) -> Self {
         Self::new(StatusCode::OK, Some(ACTUATOR), body)
     }
 
@@ -189,17 +189,17 @@ impl Reply {
     }
 
     /// Creates an answer with metrics in the text format of Prometheus.
-    pub fn metrics(text: impl Into<Bytes>) -> Self {
+    pub(crate) fn metrics(text: impl Into<Bytes>) -> Self {
         Self::new(StatusCode::OK, Some(METRICS), text)
     }
 
     /// Creates an answer with binary data for another member of the cluster (`spec/distro.md` 8).
-    pub fn octets(body: impl Into<Bytes>) -> Self {
+    pub(crate) fn octets(body: impl Into<Bytes>) -> Self {
         Self::new(StatusCode::OK, Some(OCTETS), body)
     }
 
     /// Redirects a browser to another address.
-    pub fn redirect(address: impl AsRef<str>) -> Self {
+    pub(crate) fn redirect(address: impl AsRef<str>) -> Self {
         let reply = Self::new(StatusCode::FOUND, None, Bytes::new());
         // The address of a redirect contains parts of the request. If a client has sent parts that are not allowed in a
         // header, the answer has no `Location` header.
@@ -211,7 +211,7 @@ impl Reply {
 
     /// Refuses a request to a URL that an operator has blocked (`spec/instance-api.md` 1, step 1). The operator has
     /// chosen `status` as the status code for this URL.
-    pub fn limited(status: i32) -> Self {
+    pub(crate) fn limited(status: i32) -> Self {
         let status = u16::try_from(status).ok().and_then(|code| StatusCode::from_u16(code).ok());
         Self::new(status.unwrap_or(StatusCode::SERVICE_UNAVAILABLE), None, Bytes::new())
     }
@@ -219,7 +219,7 @@ impl Reply {
     /// Refuses a request because the status of this node, such as DOWN, doesn't allow it (`spec/instance-api.md` 1,
     /// step 2). `obstacle` says why the node can't serve clients yet. It is `None` if only a setting of an operator
     /// keeps clients away (`spec/distro.md` 11).
-    pub fn closed(status: &str, obstacle: Option<&str>) -> Self {
+    pub(crate) fn closed(status: &str, obstacle: Option<&str>) -> Self {
         let body = match obstacle {
             None => format!("server is {status}now, please try again later!"),
             Some(obstacle) => format!("server is {status}now, detailed error message: Optional[{obstacle}]"),
@@ -229,7 +229,7 @@ impl Reply {
 
     /// Passes on the answer of a Nacos node to which this node has forwarded a request. Like Nacos, this always sets
     /// the content type to JSON (`spec/distro.md` 5).
-    pub fn forwarded(status: u16, body: Bytes) -> Self {
+    pub(crate) fn forwarded(status: u16, body: Bytes) -> Self {
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         Self::new(status, Some(FORWARDED), body)
     }
@@ -237,7 +237,7 @@ impl Reply {
     /// Passes on the answer of a nacre node to which this node has forwarded a request. Plain text and JSON keep their
     /// content type. Any other content type is replaced by JSON, so that another node can't make this one send a web
     /// page.
-    pub fn of_owner(status: u16, content_type: Option<&HeaderValue>, body: Bytes) -> Self {
+    pub(crate) fn of_owner(status: u16, content_type: Option<&HeaderValue>, body: Bytes) -> Self {
         let content_type =
             content_type.map(|label| if [TEXT, JSON].contains(label) { label.clone() } else { FORWARDED });
         Self { content_type, ..Self::forwarded(status, body) }
@@ -245,7 +245,7 @@ impl Reply {
 
     /// Appends `more` to the body.
     #[must_use]
-    pub fn followed_by(mut self, more: &[u8]) -> Self {
+    pub(crate) fn followed_by(mut self, more: &[u8]) -> Self {
         if let Some(Substitute::List(list)) = self.substitute.take().map(|substitute| *substitute) {
             self.body = list.joined();
         }
@@ -255,7 +255,7 @@ impl Reply {
 
     /// Refuses a request that another node has forwarded, because this node can't handle it (`spec/distro.md` 5). If
     /// the other node runs nacre, it then handles the request itself.
-    pub fn misdirected(peer: IpAddr, path: &str) -> Self {
+    pub(crate) fn misdirected(peer: IpAddr, path: &str) -> Self {
         let message = format!("receive invalid redirect request from peer {}", peer.to_canonical());
         Self::framework_error(StatusCode::BAD_REQUEST, &message, path)
     }
@@ -266,12 +266,12 @@ impl Reply {
     }
 
     /// Tells a readiness probe why this node is not ready for clients.
-    pub fn not_ready(reason: &str) -> Self {
+    pub(crate) fn not_ready(reason: &str) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), reason.to_owned())
     }
 
     /// Creates the answer for an operation that has failed (`spec/instance-api.md` 3.2).
-    pub fn error(error: &Error) -> Self {
+    pub(crate) fn error(error: &Error) -> Self {
         let status = match error {
             Error::Input(_) => StatusCode::BAD_REQUEST,
             Error::Denied(_) => StatusCode::FORBIDDEN,
@@ -287,7 +287,7 @@ impl Reply {
     }
 
     /// Creates the answer to a successful request to the API of Nacos 2.x or 3.x. `data` must be JSON.
-    pub fn success(data: &[u8]) -> Self {
+    pub(crate) fn success(data: &[u8]) -> Self {
         Self::success_of(&[data])
     }
 
@@ -303,7 +303,7 @@ impl Reply {
 
     /// Creates the answer to a request to the API of Nacos 2.x or 3.x that has failed. `text` explains the failure to
     /// people.
-    pub fn failure(failure: Failure, text: &str) -> Self {
+    pub(crate) fn failure(failure: Failure, text: &str) -> Self {
         Self::coded(failure.parts(), text)
     }
 
@@ -313,7 +313,7 @@ impl Reply {
     }
 
     /// Refuses a request whose path is ambiguous, for example because it contains `//`.
-    pub fn bad_path(fault: &str) -> Self {
+    pub(crate) fn bad_path(fault: &str) -> Self {
         Self::caused(StatusCode::BAD_REQUEST, fault)
     }
 
@@ -333,30 +333,30 @@ impl Reply {
     }
 
     /// Refuses a CORS preflight request from a website that is not allowed.
-    pub fn foreign_origin() -> Self {
+    pub(crate) fn foreign_origin() -> Self {
         Self::new(StatusCode::FORBIDDEN, Some(TEXT), "Invalid CORS request")
     }
 
     /// Refuses a change because the page of another website may have made the browser send it.
-    pub fn foreign_page(path: &str) -> Self {
+    pub(crate) fn foreign_page(path: &str) -> Self {
         let message = "pages of other origins may not change anything here, unless nacre.cors.allow-origins names them";
         Self::forbidden(message, path)
     }
 
     /// Creates the answer to an unknown path or method of the naming API, which is below `/v1/ns`
     /// (`spec/instance-api.md` 3.3). `path` is the path as the client sent it.
-    pub fn no_such_api(method: &Method, path: &str) -> Self {
+    pub(crate) fn no_such_api(method: &Method, path: &str) -> Self {
         Self::framework_error(StatusCode::NOT_IMPLEMENTED, &format!("no such api:{method}:{path}"), path)
     }
 
     /// Creates the answer to an unknown path outside of the naming API `/v1/ns` (`spec/instance-api.md` 3.3).
-    pub fn not_found(path: &str) -> Self {
+    pub(crate) fn not_found(path: &str) -> Self {
         Self::framework_error(StatusCode::NOT_FOUND, "No message available", path)
     }
 
     /// Creates the answer to a request whose path exists, but not for this HTTP method. As in Nacos, the status is 500.
     /// The naming API `/v1/ns` uses [`no_such_api`](Self::no_such_api) instead.
-    pub fn wrong_method(method: &Method) -> Self {
+    pub(crate) fn wrong_method(method: &Method) -> Self {
         Self::caused(StatusCode::INTERNAL_SERVER_ERROR, &format!("Request method '{method}' not supported"))
     }
 
@@ -369,13 +369,13 @@ impl Reply {
 
     /// Refuses a request because the caller lacks the rights for it (`spec/auth.md` 3.2). Nacos clients recognize
     /// certain words in `message`, and then log in again.
-    pub fn forbidden(message: &str, path: &str) -> Self {
+    pub(crate) fn forbidden(message: &str, path: &str) -> Self {
         Self::framework_error(StatusCode::FORBIDDEN, message, path)
     }
 
     /// Adds a header that names the right that the caller lacks. The body can't name it, because clients expect the
     /// text of Nacos.
-    pub fn naming_needed_right(self, needed: &str) -> Self {
+    pub(crate) fn naming_needed_right(self, needed: &str) -> Self {
         match HeaderValue::from_bytes(needed.as_bytes()) {
             Ok(value) => self.with_header((NEEDED_RIGHT, value)),
             Err(_) => self,
@@ -392,19 +392,19 @@ impl Reply {
     }
 
     /// Refuses a login after too many wrong passwords. The client may try again after `wait_s` seconds.
-    pub fn locked_out(wait_s: u64) -> Self {
+    pub(crate) fn locked_out(wait_s: u64) -> Self {
         let body = format!("too many failed logins, try again in {wait_s} s");
         Self::new(StatusCode::TOO_MANY_REQUESTS, Some(TEXT), body).with_header((RETRY_AFTER, wait_s.into()))
     }
 
     /// Confirms that users, roles or permissions have been changed (`spec/auth.md` 6).
-    pub fn done(message: &str) -> Self {
+    pub(crate) fn done(message: &str) -> Self {
         Self::result(StatusCode::OK, message)
     }
 
     /// Refuses to change the password of another user. As in Nacos, the HTTP status is 200, and only the code in the
     /// body is 403 (`spec/auth.md` 6.1).
-    pub fn not_yours() -> Self {
+    pub(crate) fn not_yours() -> Self {
         Self { status: StatusCode::OK, ..Self::result(StatusCode::FORBIDDEN, "authorization failed!") }
     }
 
@@ -425,20 +425,20 @@ impl Reply {
     }
 
     /// Adds a header with the token of a successful login, as Nacos does.
-    pub fn with_bearer(self, token: &str) -> Self {
+    pub(crate) fn with_bearer(self, token: &str) -> Self {
         let Ok(mut value) = HeaderValue::try_from(format!("Bearer {token}")) else { return self };
         value.set_sensitive(true);
         self.with_header((AUTHORIZATION, value))
     }
 
     /// Adds a cookie for the browser.
-    pub fn with_cookie(self, cookie: HeaderValue) -> Self {
+    pub(crate) fn with_cookie(self, cookie: HeaderValue) -> Self {
         self.with_header((SET_COOKIE, cookie))
     }
 
     /// Adds a header to the answer.
     #[must_use]
-    pub fn with_header(mut self, header: (HeaderName, HeaderValue)) -> Self {
+    pub(crate) fn with_header(mut self, header: (HeaderName, HeaderValue)) -> Self {
         self.headers.push(header);
         self
     }
@@ -446,7 +446,7 @@ impl Reply {
     /// Builds the HTTP response to a request with this method and these headers. As in Nacos, a plain text is labelled
     /// as JSON if the client asks for JSON. But it is never labelled as HTML. The text may repeat something from the
     /// request, and a browser would run scripts in it.
-    pub fn into_response(self, method: &Method, headers: &HeaderMap) -> Response<Full<Bytes>> {
+    pub(crate) fn into_response(self, method: &Method, headers: &HeaderMap) -> Response<Full<Bytes>> {
         let content_type =
             self.content_type.map(|label| if label == TEXT && wants_json(headers) { JSON } else { label });
         let (body, substitute) =

@@ -58,7 +58,7 @@ const REFUSAL_PAUSE: Duration = Duration::from_millis(600);
 const DETAILS_BYTES: usize = 256 << 10;
 
 /// Answers all HTTP requests to this node.
-pub struct Router {
+pub(crate) struct Router {
     app: Arc<App>,
     routes: &'static [Route],
     /// The routes for each path, one for each HTTP method. The number beside a route is its index in the table, under
@@ -98,7 +98,7 @@ impl Router {
     }
 
     /// Answers one request.
-    pub async fn answer(self: Arc<Self>, request: Request<Incoming>, conn: Arc<Conn>) -> Response<Full<Bytes>> {
+    pub(crate) async fn answer(self: Arc<Self>, request: Request<Incoming>, conn: Arc<Conn>) -> Response<Full<Bytes>> {
         let began = Instant::now();
         let ((mut head, body), ip) = (request.into_parts(), conn.peer().ip());
         peer::note_certificate(&self.app, &mut head.headers, &conn);

@@ -42,7 +42,7 @@ impl Server {
     ///
     /// The function `service` answers one request. It can read the body of the request with [`super::body::read`]. If a
     /// connection can't be accepted, the server pauses and then goes on. A server can only run once.
-    pub async fn run<S, F>(&self, listener: TcpListener, service: S, stop: impl Future<Output = ()>) -> usize
+    pub(crate) async fn run<S, F>(&self, listener: TcpListener, service: S, stop: impl Future<Output = ()>) -> usize
     where
         S: Fn(Request<Incoming>, Arc<Conn>) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Response<Full<Bytes>>> + Send + 'static,

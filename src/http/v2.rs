@@ -12,12 +12,12 @@
 
 pub(super) mod clients;
 pub(super) mod configuration;
-pub mod instance;
+pub(crate) mod instance;
 pub(super) mod member;
 pub(super) mod metadata;
 pub(super) mod namespace;
 pub(super) mod operator;
-pub mod service;
+pub(crate) mod service;
 
 use super::call::{Call, Handler, Step};
 use super::reply::{Failure, Reply};

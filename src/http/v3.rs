@@ -45,7 +45,7 @@ pub(super) fn place(call: &Call<'_>) -> Result<(usize, usize)> {
 
 /// Handles `POST /v3/client/ns/instance`: registers an instance. With the parameter `heartBeat=true`, the request is a
 /// heartbeat instead. It only renews an instance that is registered already.
-pub fn register(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn register(call: &Call<'_>) -> Result<Step> {
     if !call.is_beat() {
         return v2::instance::register(call);
     }
@@ -59,7 +59,7 @@ pub fn register(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET /v3/client/ns/instance/list`: answers with the instances of a service. If the service doesn't exist,
 /// the list is empty. A request without `clusterName` is about all clusters.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     v2::handle(call, &["serviceName"], |call| v2::instance::list_of(call, ListForm::V3))
 }
 
@@ -90,14 +90,14 @@ fn facts(call: &Call<'_>) -> BTreeMap<&'static str, Option<String>> {
 
 /// Handles `GET /v3/admin/core/state/liveness`: answers with the code 0 as long as the process can answer at all. Java
 /// clients send this request while they have no gRPC connection.
-pub fn liveness(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn liveness(_: &Call<'_>) -> Result<Step> {
     v2::answer(OK)
 }
 
 /// Handles `GET /v3/admin/core/state/readiness`: answers with the code 0 if this node is ready for clients, and
 /// otherwise with the [reason](super::call::App::unready). In Nacos, the HTTP status is 200 in both cases. Here it is
 /// 500 while the node isn't ready, because most probes only look at the status.
-pub fn readiness(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn readiness(call: &Call<'_>) -> Result<Step> {
     match call.app.unready() {
         None => v2::answer(OK),
         Some(reason) => Ok(Step::Answer(Reply::failure(Failure::Server, &reason))),

@@ -22,12 +22,12 @@ pub(crate) mod flags;
 mod instructions;
 mod large_service;
 mod lightness;
-pub mod machine;
+pub(crate) mod machine;
 mod persistence;
 mod processor;
 mod rates;
 mod restarts;
-pub mod server;
+pub(crate) mod server;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ const QUICK: &str = "This quick run only shows that everything works. To compare
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when something can't be measured.
-pub fn run(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
+pub(crate) fn run(flags: &BenchFlags, lightness: &LightnessFlags) -> Result<Verdict> {
     check_system("bench")?;
     if flags.bare_server {
         match bare::run(lightness)? {}

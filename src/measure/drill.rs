@@ -52,7 +52,7 @@ use crate::model::verdict::Verdict;
 ///
 /// # Errors
 /// [`Error::Input`] for invalid flags; other errors when the server can't be started, stopped or used.
-pub fn run(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
+pub(crate) fn run(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verdict> {
     check_system("drill")?;
     check_spans(flags)?;
     if configurations.configurations.is_none() && flags.services > flags.clients {
@@ -78,7 +78,7 @@ pub fn run(flags: &DrillFlags, configurations: &ConfigDrillFlags) -> Result<Verd
 ///
 /// # Errors
 /// The same as [`run`]. It is also an error if there is nothing to watch, or if a probe fails before the restart.
-pub fn watch(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
+pub(crate) fn watch(flags: &DrillFlags, watch: &WatchFlags) -> Result<Verdict> {
     check_system("drill")?;
     check_spans(flags)?;
     watch::run(flags, watch)

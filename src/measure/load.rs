@@ -46,7 +46,7 @@ const MAX_RATE: f64 = 10_000_000.0;
 ///
 /// # Errors
 /// [`Error::Input`] for invalid combinations of flags; other errors when the load test can't run.
-pub fn run(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<Verdict> {
+pub(crate) fn run(flags: &LoadFlags, configurations: &ConfigLoadFlags) -> Result<Verdict> {
     let session = Session::from_flags(&flags.target)?;
     if flags.scenario.is_about_configurations() {
         return configurations::run(flags, configurations, &session);

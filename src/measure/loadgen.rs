@@ -18,18 +18,18 @@
 //! | [`lists`] | compares the instance lists of a server with the changes that the server acknowledged |
 //! | [`report`] | text, JSON and HTML reports |
 
-pub mod client;
+pub(crate) mod client;
 pub(super) mod configurations;
 pub(super) mod crowd;
 pub(crate) mod flags;
-pub mod fleet;
-pub mod fleet_connection;
-pub mod generator;
-pub mod lists;
-pub mod naming_client;
-pub mod report;
-pub mod stats;
-pub mod workload;
+pub(crate) mod fleet;
+pub(crate) mod fleet_connection;
+pub(crate) mod generator;
+pub(crate) mod lists;
+pub(crate) mod naming_client;
+pub(crate) mod report;
+pub(crate) mod stats;
+pub(crate) mod workload;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) const KEY_FILE: &str = "token.key";
 
 /// Name of the role whose holders may do everything.
-pub const ADMIN_ROLE: &str = "ROLE_ADMIN";
+pub(crate) const ADMIN_ROLE: &str = "ROLE_ADMIN";
 /// Name of the administrator account that is created at the very first start.
-pub const ADMIN_USER: &str = "nacos";
+pub(crate) const ADMIN_USER: &str = "nacos";
 /// The password that this account has in every new Nacos up to 2.3. Attackers try it first.
 pub(crate) const DEFAULT_PASSWORD: &str = "nacos";
 

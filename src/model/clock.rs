@@ -43,7 +43,7 @@ impl AwakeClock {
 
 /// The latest time that a node adopts from another node, in microseconds. It is some 290,000 years ahead. Without this
 /// limit, a broken message could move the clock so far that no later time exists.
-pub const LATEST_US: u64 = u64::MAX / 2;
+pub(crate) const LATEST_US: u64 = u64::MAX / 2;
 
 /// The clock that all nodes of a cluster share, in microseconds (`spec/replication.md` 7). It gives each request a
 /// stamp. A stamp consists of the current cluster time and the number of this node.
@@ -82,7 +82,7 @@ impl ClusterClock {
     }
 
     /// Returns the number of this node, which all of its stamps contain.
-    pub fn node(&self) -> u32 {
+    pub(crate) fn node(&self) -> u32 {
         self.node
     }
 
@@ -111,13 +111,13 @@ pub struct Now {
 impl Now {
     /// Returns how many ms have passed since `awake_ms`, which is a time of the [`AwakeClock`]. The time 0 means
     /// "never", so its result is `None`.
-    pub fn age_ms(&self, awake_ms: u64) -> Option<u64> {
+    pub(crate) fn age_ms(&self, awake_ms: u64) -> Option<u64> {
         (awake_ms > 0).then(|| self.awake_ms.saturating_sub(awake_ms))
     }
 
     /// Returns the time that the [`AwakeClock`] showed `ago_ms` milliseconds ago. The result is at least 1, because 0
     /// means "never".
-    pub fn awake_before(&self, ago_ms: u64) -> u64 {
+    pub(crate) fn awake_before(&self, ago_ms: u64) -> u64 {
         self.awake_ms.saturating_sub(ago_ms).max(1)
     }
 }

@@ -6,8 +6,8 @@ mod label;
 mod switch;
 
 pub use cause::Cause;
-pub use label::{LabelChange, LabelText};
-pub use switch::{PushLanguage, Switch, SwitchChange};
+pub(crate) use label::{LabelChange, LabelText};
+pub(crate) use switch::{PushLanguage, Switch, SwitchChange};
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -161,7 +161,7 @@ impl Command {
     /// Returns whether the command takes effect in memory even while nothing can be written to disk. This is true for
     /// the results of heartbeats and health checks, for subscriptions, and for data from other nodes. As soon as the
     /// disk works again, all data in memory are written to it.
-    pub fn is_observed(&self) -> bool {
+    pub(crate) fn is_observed(&self) -> bool {
         let by_health = matches!(
             self,
             Command::TurnHealthy(_)
@@ -181,7 +181,7 @@ impl Command {
     /// Returns the keys of the instances that a client's request may change. There are two keys if the request doesn't
     /// say whether the instance is ephemeral or persistent. The list is empty if the command isn't about a single
     /// instance.
-    pub fn instances(&self) -> Vec<InstanceKey> {
+    pub(crate) fn instances(&self) -> Vec<InstanceKey> {
         match self {
             Command::Register(key, _) | Command::Deregister(key) | Command::Replace(key, ..) => vec![key.clone()],
             Command::Patch(address, _) | Command::Amend(address, _) | Command::SetHealth(address, _) => {

@@ -25,12 +25,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Metadata;
-pub use change::{Condition, ConfigurationChange, Draft};
-pub use change_set::{ChangeSet, Terms};
+pub(crate) use change::{Condition, ConfigurationChange, Draft};
+pub(crate) use change_set::{ChangeSet, Terms};
 pub(crate) use key::IllegalName;
-pub use key::Key;
+pub(crate) use key::Key;
 pub(crate) use text::MAX_TEXT_BYTES;
-pub use text::{Digest, NumberedPiece, Piece, Text, TextId};
+pub(crate) use text::{Digest, NumberedPiece, Piece, Text, TextId};
 
 /// The names of the details of a configuration. They are those of Nacos' parameters.
 pub(crate) mod detail {

@@ -60,7 +60,7 @@ const CLIENT_MARK: u32 = 1 << 31;
 
 impl Version {
     /// Returns the version that an instance gets when a request changes it. `stamp` contains the time of this request.
-    pub fn new(stamp: Stamp) -> Self {
+    pub(crate) fn new(stamp: Stamp) -> Self {
         Self { stamp, mark: 0 }
     }
 
@@ -83,7 +83,7 @@ impl Version {
     /// Returns the version that an instance gets when it expires, and also when an expired instance comes back. Each
     /// call inverts the result of [`is_expired`](Self::is_expired).
     #[must_use]
-    pub fn flipped(self) -> Self {
+    pub(crate) fn flipped(self) -> Self {
         Self { mark: self.mark.saturating_add(1), ..self }
     }
 }
@@ -107,7 +107,7 @@ pub struct Fact {
 /// Nodes tell each other when a client sent its last heartbeat. Two reports about the same heartbeat differ a little,
 /// because messages between nodes take some time. Times that are less than this many ms apart count as the same
 /// heartbeat.
-pub const SAME_BEAT_MS: u64 = 1_000;
+pub(crate) const SAME_BEAT_MS: u64 = 1_000;
 
 /// What [`Fact::age_ms`] says. The greatest numbers are markers, which earlier releases take for very old signs of life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -78,12 +78,12 @@ impl Member {
 
     /// Returns the default port for Raft messages, which is the HTTP port minus 1000, as in Nacos. The result can be
     /// negative, because the HTTP port can be smaller than 1000.
-    pub fn raft_port(&self) -> i32 {
+    pub(crate) fn raft_port(&self) -> i32 {
         i32::from(self.port) - RAFT_PORT_OFFSET
     }
 
     /// Returns whether the member has reported that it is a nacre node.
-    pub fn is_nacre(&self) -> bool {
+    pub(crate) fn is_nacre(&self) -> bool {
         self.extend.nacre.is_some()
     }
 
@@ -103,7 +103,7 @@ impl Member {
 
     /// Returns whether the member is known to be a real Nacos node. Such nodes don't belong to the Raft group of the
     /// nacre nodes.
-    pub fn is_nacos(&self) -> bool {
+    pub(crate) fn is_nacos(&self) -> bool {
         self.extend.version.is_some() && !self.is_nacre()
     }
 }

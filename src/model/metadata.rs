@@ -83,12 +83,12 @@ impl Metadata {
     }
 
     /// Returns whether there are no key-value pairs.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.bounds.is_empty()
     }
 
     /// Returns the number of key-value pairs.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.bounds.len()
     }
 }

@@ -12,7 +12,7 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) const COMMIT: &str = env!("BUILT_FROM_COMMIT");
 
 /// Returns a text such as `0.2.0 (commit 1a2b3c4, format level 4)`.
-pub fn description() -> &'static str {
+pub(crate) fn description() -> &'static str {
     static TEXT: LazyLock<String> =
         LazyLock::new(|| format!("{VERSION} (commit {COMMIT}, format level {})", format::KNOWN));
     &TEXT

@@ -20,32 +20,32 @@ pub struct RestoreReport {
     pub rows: u64,
     /// Number of subscriptions that the node has read from its disk. Each of them says that a client wants to be
     /// notified when a service changes.
-    pub subscriptions: u64,
+    pub(crate) subscriptions: u64,
     /// Total size in bytes of all entries that were read from the disk.
     pub bytes: u64,
     /// How many ms it took to read the data.
-    pub time_ms: u64,
+    pub(crate) time_ms: u64,
     /// Number of entries, such as instances and settings, that were lost because the files on disk are damaged.
     pub skipped_rows: u64,
     /// Number of instances that are presumed dead, because the node was down for a long time. Each of them becomes
     /// healthy with its next heartbeat.
-    pub unhealthy_until_beat: u64,
+    pub(crate) unhealthy_until_beat: u64,
     /// A description of the damage, if data on disk were damaged or missing. `None` means that all data could be read.
     /// Otherwise the node has to get the missing data from other nodes.
     pub damage: Option<String>,
     /// Folder to which the damaged files were moved.
-    pub moved_aside: Option<PathBuf>,
+    pub(crate) moved_aside: Option<PathBuf>,
     /// Unix time in ms at which the node last noted on its disk that it was running. It does so regularly, so this is
     /// roughly the time at which it stopped.
-    pub last_alive_ms: Option<u64>,
+    pub(crate) last_alive_ms: Option<u64>,
     /// Unix time in ms at which all data of the node were last on disk. This is earlier than `last_alive_ms` if writing
     /// to disk had failed before the node stopped.
-    pub complete_ms: Option<u64>,
+    pub(crate) complete_ms: Option<u64>,
     /// For how many ms the node was down, according to the system clock. The value is `None` if the disk doesn't say
     /// when the node last ran, for example at its first start, or if the clock showed an earlier time than that.
-    pub downtime_ms: Option<u64>,
+    pub(crate) downtime_ms: Option<u64>,
     /// Number of the latest batch on disk.
-    pub sequence: u64,
+    pub(crate) sequence: u64,
     /// The nodes of a cluster share a clock. This is the number of ms by which the shared clock was ahead of the system
     /// clock when the node stopped. After the restart, the node continues with the same difference.
     #[serde(skip)]
@@ -63,7 +63,7 @@ impl RestoreReport {
 
 /// How many objects the node has read from its disk at the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct RestoredCounts {
+pub(crate) struct RestoredCounts {
     /// Number of services.
     pub services: u64,
     /// Number of ephemeral and persistent instances.
@@ -76,7 +76,7 @@ pub struct RestoredCounts {
 
 /// Describes the latest start of this node. All times are Unix times in ms.
 #[derive(Debug, Default)]
-pub struct Restart {
+pub(crate) struct Restart {
     /// What the node has found on its disk.
     pub report: RestoreReport,
     /// How many objects the node has read from its disk.
@@ -93,7 +93,7 @@ pub struct Restart {
 impl Restart {
     /// Creates the description of the current start. Call [`Restart::serve`] later, when the node begins to serve
     /// clients.
-    pub fn new(report: RestoreReport, restored: RestoredCounts, started_ms: u64) -> Self {
+    pub(crate) fn new(report: RestoreReport, restored: RestoredCounts, started_ms: u64) -> Self {
         Self { report, restored, started_ms, ..Self::default() }
     }
 
@@ -109,12 +109,12 @@ impl Restart {
     }
 
     /// Records that the node serves clients from now on.
-    pub fn serve(&self, now_ms: u64) {
+    pub(crate) fn serve(&self, now_ms: u64) {
         self.serving_ms.store(now_ms, Ordering::Relaxed);
     }
 
     /// Returns the time at which the node began to serve clients, or `None` if it has not begun yet.
-    pub fn serving_ms(&self) -> Option<u64> {
+    pub(crate) fn serving_ms(&self) -> Option<u64> {
         Some(self.serving_ms.load(Ordering::Relaxed)).filter(|serving_ms| *serving_ms > 0)
     }
 
@@ -123,7 +123,7 @@ impl Restart {
     ///
     /// The restart may have lost instances whose clients still send heartbeats. Such heartbeats arrive in the first
     /// minute in which the node serves clients. Later calls of this function have no effect.
-    pub fn note_unknown_beats(&self, count: u64, now_ms: u64) {
+    pub(crate) fn note_unknown_beats(&self, count: u64, now_ms: u64) {
         if self.serving_ms().is_none_or(|serving_ms| now_ms <= serving_ms + SETTLING_MS) {
             self.lost_clients.store(count, Ordering::Relaxed);
         }
@@ -131,7 +131,7 @@ impl Restart {
 
     /// Returns how many heartbeats were for instances that this node no longer knew after its restart. They were
     /// answered with code 20404, and then the client registers its instance again.
-    pub fn lost_clients(&self) -> u64 {
+    pub(crate) fn lost_clients(&self) -> u64 {
         self.lost_clients.load(Ordering::Relaxed)
     }
 }

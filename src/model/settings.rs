@@ -60,7 +60,7 @@ pub enum Setting {
 
 impl Setting {
     /// Returns whether this value has the right type for `key`.
-    pub fn fits(&self, key: &SettingKey) -> bool {
+    pub(crate) fn fits(&self, key: &SettingKey) -> bool {
         matches!(
             (key, self),
             (SettingKey::Switches, Setting::Switches(_))
@@ -80,7 +80,7 @@ pub struct Namespace {
     /// Name that the console shows. Two namespaces may have the same name.
     pub name: String,
     /// Description that the console shows, if the operator entered one.
-    pub description: Option<String>,
+    pub(crate) description: Option<String>,
     /// A number that shows the order in which namespaces were created.
     pub created: u64,
 }
@@ -89,7 +89,7 @@ pub struct Namespace {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
     /// bcrypt hash of the password (`$2a$10$...`).
-    pub password_hash: String,
+    pub(crate) password_hash: String,
     /// A number that shows the order in which users were created.
     pub created: u64,
 }
@@ -104,14 +104,14 @@ impl std::fmt::Debug for User {
 /// Settings for the interval between two health checks of an instance. The interval is a moving average of the response
 /// times, within the limits `min` and `max`. So slow instances are checked less often.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub struct CheckParams {
+pub(crate) struct CheckParams {
     /// Longest interval between two health checks, in ms.
     pub max: i32,
     /// Shortest interval between two health checks, in ms.
     pub min: i32,
     /// Weight of the previous average when a new response time is added to it, from 0 to 1. With 0.75, the new response
     /// time counts for a quarter.
-    pub factor: f32,
+    pub(crate) factor: f32,
 }
 
 /// The switches, which are settings for the whole cluster. Operators can change them while the nodes run. Their names,
@@ -120,43 +120,43 @@ pub struct CheckParams {
 #[serde(rename_all = "camelCase", default)]
 #[allow(missing_docs, reason = "spec/operator-api.md 1.6 and 2 say what each is for")]
 pub struct Switches {
-    pub masters: Option<Vec<String>>,
-    pub ad_weight_map: BTreeMap<String, i32>,
-    pub default_push_cache_millis: i64,
-    pub client_beat_interval: i64,
-    pub default_cache_millis: i64,
-    pub distro_threshold: f32,
-    pub health_check_enabled: bool,
-    pub auto_change_health_check_enabled: bool,
-    pub distro_enabled: bool,
-    pub enable_standalone: bool,
-    pub push_enabled: bool,
-    pub check_times: i32,
-    pub http_health_params: CheckParams,
-    pub tcp_health_params: CheckParams,
-    pub mysql_health_params: CheckParams,
-    pub incremental_list: Vec<String>,
-    pub server_status_synchronization_period_millis: i64,
-    pub service_status_synchronization_period_millis: i64,
+    pub(crate) masters: Option<Vec<String>>,
+    pub(crate) ad_weight_map: BTreeMap<String, i32>,
+    pub(crate) default_push_cache_millis: i64,
+    pub(crate) client_beat_interval: i64,
+    pub(crate) default_cache_millis: i64,
+    pub(crate) distro_threshold: f32,
+    pub(crate) health_check_enabled: bool,
+    pub(crate) auto_change_health_check_enabled: bool,
+    pub(crate) distro_enabled: bool,
+    pub(crate) enable_standalone: bool,
+    pub(crate) push_enabled: bool,
+    pub(crate) check_times: i32,
+    pub(crate) http_health_params: CheckParams,
+    pub(crate) tcp_health_params: CheckParams,
+    pub(crate) mysql_health_params: CheckParams,
+    pub(crate) incremental_list: Vec<String>,
+    pub(crate) server_status_synchronization_period_millis: i64,
+    pub(crate) service_status_synchronization_period_millis: i64,
     #[serde(rename = "disableAddIP")]
-    pub disable_add_ip: bool,
-    pub send_beat_only: bool,
-    pub light_beat_enabled: bool,
-    pub limited_url_map: BTreeMap<String, i32>,
-    pub distro_server_expired_millis: i64,
-    pub push_go_version: String,
-    pub push_java_version: String,
-    pub push_python_version: String,
+    pub(crate) disable_add_ip: bool,
+    pub(crate) send_beat_only: bool,
+    pub(crate) light_beat_enabled: bool,
+    pub(crate) limited_url_map: BTreeMap<String, i32>,
+    pub(crate) distro_server_expired_millis: i64,
+    pub(crate) push_go_version: String,
+    pub(crate) push_java_version: String,
+    pub(crate) push_python_version: String,
     #[serde(rename = "pushCVersion")]
-    pub push_c_version: String,
+    pub(crate) push_c_version: String,
     #[serde(rename = "pushCSharpVersion")]
-    pub push_csharp_version: String,
-    pub enable_authentication: bool,
-    pub overridden_server_status: Option<String>,
-    pub default_instance_ephemeral: bool,
-    pub health_check_white_list: Vec<String>,
+    pub(crate) push_csharp_version: String,
+    pub(crate) enable_authentication: bool,
+    pub(crate) overridden_server_status: Option<String>,
+    pub(crate) default_instance_ephemeral: bool,
+    pub(crate) health_check_white_list: Vec<String>,
     pub name: String,
-    pub checksum: Option<String>,
+    pub(crate) checksum: Option<String>,
 }
 
 impl Default for Switches {

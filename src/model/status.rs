@@ -30,17 +30,17 @@ impl ServerStatus {
     ];
 
     /// Returns the node status with this name, such as `READ_ONLY`. The name must be in upper case.
-    pub fn parse(name: &str) -> Option<Self> {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(known, _)| *known == name).map(|(_, status)| *status)
     }
 
     /// Returns the name of this status in the Nacos API, for example `READ_ONLY`.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(_, status)| *status == self).map_or("", |(name, _)| name)
     }
 
     /// Returns whether a node with this status accepts a request. `reads` is true for GET requests.
-    pub fn allows(self, reads: bool) -> bool {
+    pub(crate) fn allows(self, reads: bool) -> bool {
         match self {
             Self::Up => true,
             Self::ReadOnly => reads,

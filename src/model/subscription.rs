@@ -25,7 +25,7 @@ pub struct SubscriberKey {
     /// The names of the clusters that the client wants to see, as it sent them in the parameter `clusters`.
     pub clusters: Arc<str>,
     /// Name and version of the client, from the header `User-Agent`.
-    pub agent: Arc<str>,
+    pub(crate) agent: Arc<str>,
 }
 
 /// Identifies a subscription among all subscriptions of a node.
@@ -45,5 +45,5 @@ pub struct Subscription {
     /// Name of the client's application, from the parameter `app`.
     pub app: Arc<str>,
     /// Whether the client expects service names with their group, such as `DEFAULT_GROUP@@orders`.
-    pub grouped_names: bool,
+    pub(crate) grouped_names: bool,
 }

@@ -2,7 +2,7 @@
 
 /// A table whose first column is text and whose other columns are numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Table {
+pub(crate) struct Table {
     /// The names of the columns.
     pub head: Vec<String>,
     /// The rows of the table. Each row has the formatted text of its cells.
@@ -11,12 +11,12 @@ pub struct Table {
 
 impl Table {
     /// Creates an empty table with these columns.
-    pub fn new(head: &[&str]) -> Self {
+    pub(crate) fn new(head: &[&str]) -> Self {
         Self { head: head.iter().map(|&name| name.to_owned()).collect(), rows: Vec::new() }
     }
 
     /// Adds a row.
-    pub fn row(&mut self, cells: Vec<String>) {
+    pub(crate) fn row(&mut self, cells: Vec<String>) {
         self.rows.push(cells);
     }
 
@@ -41,7 +41,7 @@ impl Table {
     }
 
     /// Returns the table as text with aligned columns, for a terminal.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let lines = || [&self.head].into_iter().chain(&self.rows);
         let width = |column: usize| {
             lines().filter_map(|cells| cells.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0)

@@ -2,7 +2,7 @@
 
 /// The result of a command that tests, compares or copies something. One that can't finish returns an error instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     /// All is as it should be.
     Good,
     /// Something is wrong or left out, for example because the server has lost data.

@@ -7,7 +7,7 @@ const MIN_WEIGHT: f64 = 0.01;
 pub(crate) const MAX_WEIGHT: f64 = 10_000.0;
 
 /// Changes a weight outside of the allowed range to the nearest allowed value (`spec/instance-api.md` 2).
-pub fn bounded_weight(weight: f64) -> f64 {
+pub(crate) fn bounded_weight(weight: f64) -> f64 {
     if weight > 0.0 && weight < MIN_WEIGHT { MIN_WEIGHT } else { weight.clamp(0.0, MAX_WEIGHT) }
 }
 

@@ -64,7 +64,7 @@ pub(crate) enum Order {
 }
 
 /// The connection of a client.
-pub struct Conn {
+pub(crate) struct Conn {
     /// Lets the budget close this connection.
     itself: Weak<Conn>,
     origin: Origin,
@@ -132,7 +132,7 @@ impl Conn {
 
     /// The address of the client. Behind a trusted proxy, this is the client of the latest request.
     #[inline]
-    pub fn peer(&self) -> SocketAddr {
+    pub(crate) fn peer(&self) -> SocketAddr {
         self.origin.client()
     }
 
@@ -182,7 +182,7 @@ impl Conn {
 
     /// Counts `bytes` more memory for the current request, until its HTTP answer has been sent. If all clients together
     /// take too much, the server closes connections.
-    pub fn keep_body(&self, bytes: usize) {
+    pub(crate) fn keep_body(&self, bytes: usize) {
         if bytes > 0 {
             self.has_body.store(true, Ordering::Relaxed);
             self.body.lock().get_or_insert_with(|| self.charge(0)).resize(|kept| kept + bytes);
@@ -304,7 +304,7 @@ impl Conn {
     }
 
     /// Waits until the server tells this connection to end, at once or after the current request.
-    pub async fn ordered_to_end(&self) {
+    pub(crate) async fn ordered_to_end(&self) {
         self.ordered(Order::Drain).await;
     }
 
@@ -318,12 +318,12 @@ impl Conn {
     }
 
     /// Records that the client keeps the connection open for as long as it lives.
-    pub fn keep_open(&self) {
+    pub(crate) fn keep_open(&self) {
         self.enter(Phase::Lasting);
     }
 
     /// Closes the connection at once.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.give(Order::Cut);
     }
 

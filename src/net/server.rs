@@ -51,7 +51,7 @@ pub(crate) const PLACE_WAIT: Duration = Duration::from_millis(100);
 /// The limits for the connections of a server. A connection that exceeds a time limit is closed at most `2 *
 /// reap_every_ms` later, and never too early. Time during which the whole process was paused doesn't count.
 #[derive(Debug, Clone)]
-pub struct Limits {
+pub(crate) struct Limits {
     /// The maximum number of open connections. When it is reached and a new client connects, the server closes some
     /// connections of the address that has the most.
     pub max_connections: usize,
@@ -101,7 +101,7 @@ impl Default for Limits {
 
 /// Figures of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stats {
+pub(crate) struct Stats {
     /// Number of open connections.
     pub open: usize,
     /// The number of connections with a request that is being received or answered.
@@ -119,7 +119,7 @@ pub struct Stats {
 
 /// The server of one port. A clone refers to the same server.
 #[derive(Debug, Clone)]
-pub struct Server {
+pub(crate) struct Server {
     shared: Arc<Shared>,
 }
 
@@ -214,7 +214,7 @@ impl Server {
     /// Replaces the time limits and the maximum size of a request head. The time limits also apply to open connections,
     /// and the maximum size only to new ones. `max_connections`, `max_body_memory` and `reap_every_ms` stay as they
     /// are.
-    pub fn set_limits(&self, limits: Limits) {
+    pub(crate) fn set_limits(&self, limits: Limits) {
         let mut now = self.shared.limits.write();
         let Limits { max_connections, max_body_memory, reap_every_ms, .. } = *now;
         *now = Limits { max_connections, max_body_memory, reap_every_ms, ..limits };
@@ -222,7 +222,7 @@ impl Server {
 
     /// Decides which connections are encrypted. This applies to all connections that are accepted from now on. Without
     /// a call of this function, the server accepts no TLS.
-    pub fn set_tls(&self, tls: Tls) {
+    pub(crate) fn set_tls(&self, tls: Tls) {
         *self.shared.tls.write() = Arc::new(tls);
         // Members keep their connections for ever, but their certificates may no longer be trusted.
         self.shared.connections.order(Order::Drain, Conn::is_certified);
@@ -262,7 +262,7 @@ impl Server {
     }
 
     /// Returns the current statistics of the server.
-    pub fn stats(&self) -> Stats {
+    pub(crate) fn stats(&self) -> Stats {
         let connections = &self.shared.connections;
         let (open, accepted) = connections.count();
         Stats {
@@ -276,13 +276,18 @@ impl Server {
     }
 
     /// Returns how long a stopping server waits at most for the requests that it is still answering.
-    pub fn drain(&self) -> Duration {
+    pub(crate) fn drain(&self) -> Duration {
         Duration::from_millis(self.shared.limits.read().drain_ms)
     }
 
     /// Accepts connections like [`run`](Self::run), but for any protocol. The function `serve` serves one connection
     /// until it ends. It also has to end the connection when [`Conn::ordered_to_end`] returns.
-    pub async fn run_connections<S, F>(&self, listener: TcpListener, serve: S, stop: impl Future<Output = ()>) -> usize
+    pub(crate) async fn run_connections<S, F>(
+        &self,
+        listener: TcpListener,
+        serve: S,
+        stop: impl Future<Output = ()>,
+    ) -> usize
     where
         S: Fn(Stream, Arc<Conn>) -> F + Clone + Send + 'static,
         F: Future<Output = ()> + Send + 'static,

@@ -51,7 +51,7 @@ const WRONG_PORT: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r
 
 /// The protocol that clients speak inside of an encrypted connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protocol {
+pub(crate) enum Protocol {
     /// HTTP/1.1.
     Http,
     /// gRPC, which uses HTTP/2.
@@ -59,7 +59,7 @@ pub enum Protocol {
 }
 
 /// Decides which connections of a server are encrypted.
-pub struct Tls {
+pub(crate) struct Tls {
     /// The settings for handshakes with clients. `None` if clients can't use TLS.
     acceptor: Option<Arc<ServerConfig>>,
     /// Performs the handshakes with other members.
@@ -90,7 +90,7 @@ impl Tls {
     ///
     /// # Errors
     /// [`Error::Setup`] when rustls refuses the settings.
-    pub fn new(settings: &TlsSettings, protocol: Protocol, members: Option<Arc<Members>>) -> Result<Self> {
+    pub(crate) fn new(settings: &TlsSettings, protocol: Protocol, members: Option<Arc<Members>>) -> Result<Self> {
         let acceptor = settings.certificate.clone().map(|certificate| acceptor(certificate, protocol)).transpose()?;
         Ok(Self { acceptor, protocol, is_required: settings.is_required, members, ..Self::off() })
     }
@@ -205,7 +205,7 @@ fn acceptor(certificate: Arc<CertifiedKey>, protocol: Protocol) -> Result<Arc<Se
 
 /// The connection of a client, with or without TLS. Reading and writing deals with decrypted data.
 #[derive(Debug)]
-pub enum Stream {
+pub(crate) enum Stream {
     /// A connection without TLS.
     Plain(TcpStream),
     /// A connection with TLS, after the handshake.

@@ -27,7 +27,7 @@ const MAX_THREADS: usize = 4;
 
 /// Runs slow work for many clients on a few threads. Every client network (an IPv4 address or a /64 network of IPv6)
 /// gets the same share of the threads' time.
-pub struct WorkQueue {
+pub(crate) struct WorkQueue {
     /// One semaphore for each client network with open requests. It has a single permit, which a request needs to enter
     /// the queue for slow work. So each network has at most one request in the queue.
     turns: Turns<IpAddr>,
@@ -41,7 +41,7 @@ pub struct WorkQueue {
 
 /// Returns how many threads may do slow work. If the machine has several processors, at least one of them stays free
 /// for heartbeats and instance lists.
-pub fn spare_threads() -> usize {
+pub(crate) fn spare_threads() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     processors.saturating_sub(1).clamp(1, MAX_THREADS)
 }
@@ -49,7 +49,7 @@ pub fn spare_threads() -> usize {
 impl WorkQueue {
     /// Creates a queue that runs up to `threads` pieces of work at the same time, while up to `max_waiting` more wait
     /// for a thread. `refusal` is the error message when the queue is full.
-    pub fn new(threads: usize, max_waiting: usize, refusal: &'static str) -> Self {
+    pub(crate) fn new(threads: usize, max_waiting: usize, refusal: &'static str) -> Self {
         let (places, threads) = (Semaphore::new(threads + max_waiting), Semaphore::new(threads));
         Self { turns: Turns::default(), places: Arc::new(places), threads: Arc::new(threads), refusal }
     }
@@ -59,7 +59,11 @@ impl WorkQueue {
     ///
     /// Work that has begun is always finished, even if the client closes its connection. Until then, other work of the
     /// same client has to wait.
-    pub async fn run<T: Send + 'static>(&self, client: IpAddr, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        client: IpAddr,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
         let turn = permit(self.turns.of(network_of(client))).await?;
         let place = self.places.clone().try_acquire_owned().map_err(|_| Error::Limit(self.refusal.into()))?;
         let thread = permit(self.threads.clone()).await?;

@@ -44,7 +44,7 @@ const MARK_CHARS: usize = 12;
 ///
 /// # Errors
 /// [`Error::Input`] for an unknown user, and [`Error::Setup`] when the store can't be read.
-pub fn check_user(config: &Config, user: &str) -> Result<()> {
+pub(crate) fn check_user(config: &Config, user: &str) -> Result<()> {
     if user == ADMIN_USER || config.store.durability == Durability::Off || tools::has_user(&config.data_dir, user)? {
         return Ok(());
     }

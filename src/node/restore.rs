@@ -14,7 +14,7 @@ use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
-use crate::settings::{self, Config, JournalSettings, Parsed};
+use crate::settings::{Config, JournalSettings, Parsed};
 use crate::store::{Options, RestoreReport};
 
 /// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.

@@ -27,7 +27,7 @@ use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
-use crate::settings::{self, Config, GrpcPort, Parsed};
+use crate::settings::{Config, GrpcPort, Parsed};
 use crate::telemetry::performance::{self, Numbers};
 
 /// Maximum number of open connections to the separate port for metrics.

@@ -33,7 +33,7 @@ use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
-use crate::settings::{self, Config, Parsed};
+use crate::settings::{Config, Parsed};
 use crate::store::Progress;
 use crate::telemetry::process::ProcessMeter;
 

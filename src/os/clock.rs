@@ -8,7 +8,7 @@ pub(crate) fn wall_now() -> Duration {
 }
 
 /// Returns the time of the system clock as Unix time in ms.
-pub fn wall_now_ms() -> u64 {
+pub(crate) fn wall_now_ms() -> u64 {
     wall_now().as_millis() as u64
 }
 

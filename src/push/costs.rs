@@ -15,7 +15,7 @@ const PERIOD_MS: u64 = 15_000;
 /// How long subscribers took to acknowledge datagrams in one period of 15 s. Both values are `None` if there was no
 /// acknowledgement.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Costs {
+pub(crate) struct Costs {
     /// The longest time that a subscriber took to acknowledge a datagram, in ms.
     pub max_ms: Option<u64>,
     /// The average time that subscribers took to acknowledge a datagram, in ms.
@@ -34,7 +34,7 @@ struct Tally {
 /// Measures how long subscribers take to acknowledge datagrams. `open` belongs to the current period of 15 s, and
 /// `closed` to the period before.
 #[derive(Debug, Default)]
-pub struct Periods {
+pub(crate) struct Periods {
     open: Tally,
     closed: Tally,
     /// Number of the current period of 15 s. The periods are counted from the beginning of 1970.
@@ -43,14 +43,14 @@ pub struct Periods {
 
 impl Periods {
     /// Adds an acknowledgement that arrived `cost_ms` after its datagram was sent.
-    pub fn add(&mut self, cost_ms: u64) {
+    pub(crate) fn add(&mut self, cost_ms: u64) {
         self.open.count += 1;
         self.open.sum_ms = self.open.sum_ms.saturating_add(cost_ms);
         self.open.max_ms = self.open.max_ms.max(cost_ms);
     }
 
     /// Begins a new period of 15 s if the current one is over at `wall_ms` (Unix ms). Call this at least once a second.
-    pub fn tick(&mut self, wall_ms: u64) {
+    pub(crate) fn tick(&mut self, wall_ms: u64) {
         let number = wall_ms / PERIOD_MS;
         if self.number.replace(number).is_some_and(|before| before != number) {
             self.closed = std::mem::take(&mut self.open);
@@ -58,7 +58,7 @@ impl Periods {
     }
 
     /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
-    pub fn closed(&self) -> Costs {
+    pub(crate) fn closed(&self) -> Costs {
         self.closed_with(&Self::default())
     }
 
@@ -75,7 +75,7 @@ impl Periods {
 }
 
 /// Returns the date at `wall_ms` (Unix ms) in the time zone `zone`.
-pub fn date(wall_ms: u64, zone: &TimeZone) -> Date {
+pub(crate) fn date(wall_ms: u64, zone: &TimeZone) -> Date {
     let at = i64::try_from(wall_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     at.unwrap_or_default().to_zoned(zone.clone()).date()
 }

@@ -26,7 +26,7 @@ use crate::wire::service_info::{ServiceInfo, write_hosts};
 /// Returns the time for a list that is sent now, in milliseconds since 1970. Clients ignore a list that is older than
 /// the one they have, which may come from another node. So this is the time of the stamps, which all members share, and
 /// not the date.
-pub fn now_ms(registry: &Registry, commit: &Commit) -> u64 {
+pub(crate) fn now_ms(registry: &Registry, commit: &Commit) -> u64 {
     registry.ref_floor_ms().max(commit.time().now_us() / 1_000)
 }
 
@@ -35,7 +35,7 @@ pub fn now_ms(registry: &Registry, commit: &Commit) -> u64 {
 type Listed = (Arc<Slot>, Arc<Instance>);
 
 /// Returns the data of an instance that are written to the JSON text for clients.
-pub fn host((slot, instance): &Listed) -> Host<'_> {
+pub(crate) fn host((slot, instance): &Listed) -> Host<'_> {
     Host { cluster: slot.cluster(), ip: slot.ip(), port: slot.port(), ephemeral: slot.is_ephemeral(), instance }
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn build_and_keep(service: &Service, view: &ServiceView, key: &ListKe
 
 /// Builds the JSON text with the instances of a service. They are taken from `view`, a copy of the service at one
 /// moment. `env` is a parameter of the client's request, which is repeated in the text.
-pub fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str, now_ms: u64) -> Bytes {
+pub(crate) fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, env: &str, now_ms: u64) -> Bytes {
     let all = with_further_entries(view.instances_for_clients());
     let listed = chosen(&all, key.clusters);
     if matches!(key.form, ListForm::Grpc | ListForm::V2 | ListForm::V3) {
@@ -156,7 +156,7 @@ const MAX_REPEATS: u8 = 2;
 ///
 /// If a cluster is named twice, its instances are in the list twice, as in Nacos. Further repetitions are ignored.
 /// Otherwise a short request could ask for an enormous answer.
-pub fn chosen<'h>(all: &'h [Listed], clusters: &str) -> Vec<&'h Listed> {
+pub(crate) fn chosen<'h>(all: &'h [Listed], clusters: &str) -> Vec<&'h Listed> {
     if clusters.is_empty() {
         return all.iter().collect();
     }
@@ -177,7 +177,7 @@ pub fn chosen<'h>(all: &'h [Listed], clusters: &str) -> Vec<&'h Listed> {
 }
 
 /// Returns the checksum that the Nacos API shows for a service.
-pub fn checksum_of(service: &Service) -> Arc<str> {
+pub(crate) fn checksum_of(service: &Service) -> Arc<str> {
     let view = service.view();
     service.checksum(&view, || build_checksum(&service.key().name, &view, &view.instances()))
 }

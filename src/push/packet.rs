@@ -15,9 +15,9 @@ use flate2::write::DeflateEncoder;
 use crate::wire::push::{datagram_head, datagram_tail};
 
 /// Datagrams with at least this many bytes are compressed.
-pub const GZIP_FROM: usize = 1_024;
+pub(crate) const GZIP_FROM: usize = 1_024;
 /// Maximum size of a UDP datagram over IPv4, in bytes.
-pub const MAX_BYTES: usize = 65_507;
+pub(crate) const MAX_BYTES: usize = 65_507;
 /// The two bytes with which every gzip stream begins.
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// The header of a gzip stream (RFC 1952). It says that the data are compressed with deflate, and names no file, no
@@ -26,7 +26,7 @@ const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 
 /// A datagram without the number at its end. Each subscriber sends this number back as an acknowledgement. The same
 /// content can be sent with different numbers.
-pub struct Content {
+pub(crate) struct Content {
     /// The JSON text of the datagram. Only its end is missing: the number of the datagram and a closing brace.
     head: Vec<u8>,
     /// `head` after compression with deflate, and the checksum of `head`. Both are computed when the first large
@@ -37,12 +37,12 @@ pub struct Content {
 impl Content {
     /// Creates the content of a datagram. `list` contains the instances of a service as JSON. Returns `None` if `list`
     /// is not valid UTF-8.
-    pub fn new(list: &[u8]) -> Option<Self> {
+    pub(crate) fn new(list: &[u8]) -> Option<Self> {
         Some(Self { head: datagram_head(std::str::from_utf8(list).ok()?), packed: None })
     }
 
     /// Returns the complete datagram with this number at its end, or `None` if it is too large to be sent.
-    pub fn datagram(&mut self, number: i64) -> Option<Bytes> {
+    pub(crate) fn datagram(&mut self, number: i64) -> Option<Bytes> {
         let tail = datagram_tail(number);
         let bytes = if self.head.len() + tail.len() < GZIP_FROM {
             [self.head.as_slice(), &tail].concat()
@@ -91,7 +91,7 @@ fn pack(head: &[u8]) -> Option<(Vec<u8>, Crc)> {
 }
 
 /// Returns the JSON text of a datagram, cut off after `limit` bytes.
-pub fn decode(bytes: &[u8], limit: usize) -> String {
+pub(crate) fn decode(bytes: &[u8], limit: usize) -> String {
     if !bytes.starts_with(&GZIP_MAGIC) {
         return String::from_utf8_lossy(bytes.get(..limit).unwrap_or(bytes)).into_owned();
     }

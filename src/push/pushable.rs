@@ -8,7 +8,7 @@ use crate::wire::agent::{Agent, ClientType, Version};
 
 /// Returns true if this client understands UDP datagrams about changed services. For each type of client, `switches`
 /// contains the first version that gets datagrams. Operators can change these versions.
-pub fn is_pushable(agent: &Agent, switches: &Switches) -> bool {
+pub(crate) fn is_pushable(agent: &Agent, switches: &Switches) -> bool {
     let least = match agent.client {
         ClientType::Java => &switches.push_java_version,
         // As in Nacos, the setting for Python clients applies to the client `Nacos-DNS` instead.

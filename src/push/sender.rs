@@ -50,7 +50,7 @@ const MAX_ACK_BYTES: usize = 64 << 10;
 const MAX_DELAYED: usize = 1024;
 
 /// A handle for the running thread that sends datagrams to subscribers.
-pub struct Sender {
+pub(crate) struct Sender {
     stop: Arc<Notify>,
     thread: JoinHandle<()>,
 }
@@ -87,7 +87,7 @@ impl Sender {
     }
 
     /// Stops the thread that sends datagrams to subscribers, and waits until it has ended.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         self.stop.notify_one();
         if self.thread.join().is_err() {
             tracing::error!("the push thread had panicked");

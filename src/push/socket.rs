@@ -12,7 +12,7 @@ use tokio::net::UdpSocket;
 const BUFFER_BYTES: usize = 4 << 20;
 
 /// A UDP socket on a port that the operating system has chosen.
-pub struct PushSocket {
+pub(crate) struct PushSocket {
     socket: UdpSocket,
     /// Whether this is an IPv6 socket. An IPv6 socket needs IPv4 addresses in their mapped form (`::ffff:10.0.0.1`).
     is_v6: bool,
@@ -21,7 +21,7 @@ pub struct PushSocket {
 impl PushSocket {
     /// Binds a socket to `address`. With `None` it is bound to all local addresses, including IPv6 addresses if the
     /// machine has any. This must run within a tokio runtime.
-    pub fn bind(address: Option<IpAddr>) -> io::Result<Self> {
+    pub(crate) fn bind(address: Option<IpAddr>) -> io::Result<Self> {
         match address {
             Some(address) => bind_to(address),
             None => bind_to(Ipv6Addr::UNSPECIFIED.into()).or_else(|_| bind_to(Ipv4Addr::UNSPECIFIED.into())),
@@ -29,7 +29,7 @@ impl PushSocket {
     }
 
     /// Sends a datagram without waiting. The error is `WouldBlock` if the send buffer is full.
-    pub fn try_send(&self, bytes: &[u8], to: SocketAddr) -> io::Result<()> {
+    pub(crate) fn try_send(&self, bytes: &[u8], to: SocketAddr) -> io::Result<()> {
         let to = match to.ip() {
             IpAddr::V4(ip) if self.is_v6 => SocketAddr::new(ip.to_ipv6_mapped().into(), to.port()),
             _ => to,
@@ -38,18 +38,18 @@ impl PushSocket {
     }
 
     /// Waits until the socket can send again.
-    pub async fn writable(&self) -> io::Result<()> {
+    pub(crate) async fn writable(&self) -> io::Result<()> {
         self.socket.writable().await
     }
 
     /// Waits until a datagram has arrived.
-    pub async fn readable(&self) -> io::Result<()> {
+    pub(crate) async fn readable(&self) -> io::Result<()> {
         self.socket.readable().await
     }
 
     /// Reads the next datagram into `buffer`. Returns its length and the address of the sender. The error is
     /// `WouldBlock` if no datagram has arrived.
-    pub fn try_receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
+    pub(crate) fn try_receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
         let (length, from) = self.socket.try_recv_from(buffer)?;
         Ok((length, SocketAddr::new(from.ip().to_canonical(), from.port())))
     }

@@ -34,13 +34,13 @@ const STALE_MS: u64 = 2_000;
 /// Returns the Unix time in ms from which the numbers of datagrams are computed. These numbers must always grow, even
 /// if the wall clock was set back during a restart. A running node therefore stores the time regularly, and `floor_ms`
 /// is the last stored time. If `wall_ms` is earlier, the result is a time shortly after `floor_ms`.
-pub fn numbering_ms(wall_ms: u64, floor_ms: u64) -> u64 {
+pub(crate) fn numbering_ms(wall_ms: u64, floor_ms: u64) -> u64 {
     if wall_ms < floor_ms { floor_ms + STALE_MS } else { wall_ms }
 }
 
 /// A subscriber that gets a datagram.
 #[derive(Debug, Clone)]
-pub struct Target {
+pub(crate) struct Target {
     /// The address, port and parameters by which the subscriber is known.
     pub key: Arc<SubscriberKey>,
     /// Whether the subscriber expects service names that contain the group (`group@@name`).
@@ -55,7 +55,7 @@ pub struct Target {
 /// one subscriber that a service has changed. `total`, `given_up` and `awaited` only count the pushes of the current
 /// day.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Counters {
+pub(crate) struct Counters {
     /// Number of datagrams about changed services. If a change is sent to ten subscribers, these are ten datagrams. A
     /// datagram that is sent a second time counts only once.
     pub total: u64,
@@ -72,14 +72,14 @@ pub struct Counters {
 
 impl Counters {
     /// Returns the number of datagrams that were acknowledged.
-    pub fn succeeded(&self) -> u64 {
+    pub(crate) fn succeeded(&self) -> u64 {
         self.total.saturating_sub(self.given_up + self.awaited)
     }
 }
 
 /// Everything that this node has to remember in order to decide which subscriber gets a datagram.
 #[derive(Default)]
-pub struct State {
+pub(crate) struct State {
     /// The subscriptions of all services.
     pub subscriptions: Subscriptions,
     unacknowledged: Unacknowledged,
@@ -104,7 +104,7 @@ pub struct State {
 
 impl State {
     /// Creates or renews a subscription. Returns `false` if there are too many subscriptions.
-    pub fn subscribe(&mut self, new: NewSubscription, now_ms: u64) -> bool {
+    pub(crate) fn subscribe(&mut self, new: NewSubscription, now_ms: u64) -> bool {
         let mut subscribed = self.subscriptions.subscribe(&new, now_ms);
         if !subscribed && self.room_made_ms.is_none_or(|made_ms| now_ms >= made_ms + ROOM_MS) {
             self.room_made_ms = Some(now_ms);
@@ -119,7 +119,7 @@ impl State {
     /// Passes up to `limit` new and ended subscriptions to the function `post`, which queues them for writing to disk.
     /// `post` returns `false` if its queue is full. The subscriptions then wait for a later call. Returns `true` if the
     /// caller should call this method again at once, because more subscriptions may be waiting.
-    pub fn hand_over(&mut self, limit: usize, post: impl FnOnce(Vec<SubscriptionChange>) -> bool) -> bool {
+    pub(crate) fn hand_over(&mut self, limit: usize, post: impl FnOnce(Vec<SubscriptionChange>) -> bool) -> bool {
         let changes = self.subscriptions.unstored(limit);
         if changes.is_empty() || !post(changes.clone()) {
             return false;
@@ -131,7 +131,7 @@ impl State {
     /// Resets the counters of datagrams when a new day begins, because they only count the current day. Every 15 s,
     /// this method also begins a new period for measuring how long acknowledgements take. `wall_ms` is the current Unix
     /// time in ms.
-    pub fn tick(&mut self, wall_ms: u64, today: Date) {
+    pub(crate) fn tick(&mut self, wall_ms: u64, today: Date) {
         self.periods.tick(wall_ms);
         if self.today.replace(today).is_some_and(|before| before != today) {
             self.total = 0;
@@ -140,14 +140,14 @@ impl State {
     }
 
     /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
-    pub fn costs(&self) -> Costs {
+    pub(crate) fn costs(&self) -> Costs {
         self.periods.closed()
     }
 
     /// Renews the subscription of a client that has acknowledged a datagram. The Go client needs this. After a
     /// datagram, it waits for 10 to 11 s before it asks for the list of instances again. Without the renewal, its
     /// subscription would expire in the meantime.
-    pub fn renew(&mut self, from: SocketAddr, number: i64, now_ms: u64) {
+    pub(crate) fn renew(&mut self, from: SocketAddr, number: i64, now_ms: u64) {
         if let Some(sent) = self.unacknowledged.get(from, number) {
             self.subscriptions.renew(&sent.service, &sent.key, now_ms);
         }
@@ -155,7 +155,7 @@ impl State {
 
     /// Notes that `services` have changed. Returns the services whose subscribers have to be notified now. A service
     /// has to wait if its subscribers were notified less than a second ago.
-    pub fn changed(&mut self, services: impl IntoIterator<Item = ServiceKey>, now_ms: u64) -> Vec<ServiceKey> {
+    pub(crate) fn changed(&mut self, services: impl IntoIterator<Item = ServiceKey>, now_ms: u64) -> Vec<ServiceKey> {
         let (subscriptions, throttle) = (&self.subscriptions, &mut self.throttle);
         let wanted = services.into_iter().filter(|service| subscriptions.has(service));
         wanted.filter(|service| throttle.changed(service.clone(), now_ms)).collect()
@@ -163,14 +163,14 @@ impl State {
 
     /// The subscribers of a service are notified at most once a second, so a change may have to wait. Returns the
     /// changed services that have waited long enough. Their subscribers have to be notified now.
-    pub fn due(&mut self, now_ms: u64) -> Vec<ServiceKey> {
+    pub(crate) fn due(&mut self, now_ms: u64) -> Vec<ServiceKey> {
         self.throttle.due(now_ms)
     }
 
     /// Returns the subscribers of a service that have to be notified, each with the number of its datagram. The numbers
     /// are computed from the time `numbering_ms`, so that they grow even after a restart. Their unit is a microsecond.
     /// Nanoseconds would be too large for Node.js clients, which can only represent integers up to 2^53 exactly.
-    pub fn begin(&mut self, service: &ServiceKey, now_ms: u64, life_ms: u64, numbering_ms: u64) -> Vec<Target> {
+    pub(crate) fn begin(&mut self, service: &ServiceKey, now_ms: u64, life_ms: u64, numbering_ms: u64) -> Vec<Target> {
         let ended = |to, number| self.unacknowledged.give_up(to, number);
         let living = self.subscriptions.living(service, now_ms, life_ms, ended);
         let first = (self.last_number + 1).max(numbering_ms.saturating_mul(1_000) as i64);
@@ -191,7 +191,14 @@ impl State {
     ///
     /// `now_ms` is the time of the `AwakeClock` and decides when the datagram is sent again. `ready_ms` comes from a
     /// finer clock, which measures how long the acknowledgement takes.
-    pub fn sent(&mut self, service: &ServiceKey, target: &Target, bytes: Option<Bytes>, now_ms: u64, ready_ms: u64) {
+    pub(crate) fn sent(
+        &mut self,
+        service: &ServiceKey,
+        target: &Target,
+        bytes: Option<Bytes>,
+        now_ms: u64,
+        ready_ms: u64,
+    ) {
         self.total += 1;
         let number = bytes.as_ref().map(|_| target.number);
         let before = match self.subscriptions.get_mut(service, &target.key) {
@@ -220,14 +227,14 @@ impl State {
 
     /// Returns true if this node still waits for the acknowledgement of a datagram. The result is false if the datagram
     /// was acknowledged, given up or replaced by a newer one. It then must not be sent any more.
-    pub fn is_awaited(&self, to: SocketAddr, number: i64) -> bool {
+    pub(crate) fn is_awaited(&self, to: SocketAddr, number: i64) -> bool {
         self.unacknowledged.has(to, number)
     }
 
     /// Handles an acknowledgement from the client at `from` for the datagram with this number. `at_ms` is the current
     /// time of the same clock as `ready_ms` in [`sent`](Self::sent). Returns `false` if no such datagram is waiting for
     /// its acknowledgement.
-    pub fn acknowledged(&mut self, from: SocketAddr, number: i64, at_ms: u64) -> bool {
+    pub(crate) fn acknowledged(&mut self, from: SocketAddr, number: i64, at_ms: u64) -> bool {
         self.deaf.acknowledged(from);
         let Some(sent) = self.unacknowledged.remove(from, number) else { return false };
         self.periods.add(at_ms.saturating_sub(sent.ready_ms));
@@ -237,7 +244,7 @@ impl State {
 
     /// Returns the datagrams that have to be sent a second time, because no acknowledgement has come. Datagrams that
     /// have already been sent twice are given up.
-    pub fn overdue(&mut self, now_ms: u64) -> Vec<(SocketAddr, i64, Bytes)> {
+    pub(crate) fn overdue(&mut self, now_ms: u64) -> Vec<(SocketAddr, i64, Bytes)> {
         let Overdue { resend, given_up } = self.unacknowledged.overdue(now_ms);
         for (number, sent) in &given_up {
             self.settle(sent, *number);
@@ -260,7 +267,7 @@ impl State {
     }
 
     /// Removes expired subscriptions, at most once every 20 s.
-    pub fn sweep(&mut self, now_ms: u64, life_ms: u64) {
+    pub(crate) fn sweep(&mut self, now_ms: u64, life_ms: u64) {
         self.life_ms = life_ms;
         if now_ms < self.swept_ms + SWEEP_MS {
             return;
@@ -277,7 +284,7 @@ impl State {
     }
 
     /// Returns the numbers that the API and the metrics show about datagrams and subscriptions.
-    pub fn counters(&self) -> Counters {
+    pub(crate) fn counters(&self) -> Counters {
         Counters {
             total: self.total,
             given_up: self.unacknowledged.given_up,
@@ -289,14 +296,14 @@ impl State {
 
     /// Returns up to `limit` datagrams that still have to be acknowledged. If several subscribers got the same
     /// datagram, it is returned only once.
-    pub fn awaited(&self, limit: usize) -> Vec<Bytes> {
+    pub(crate) fn awaited(&self, limit: usize) -> Vec<Bytes> {
         let mut seen = std::collections::HashSet::new();
         let different = self.unacknowledged.datagrams().filter(|bytes| seen.insert(bytes.as_ptr()));
         different.take(limit).cloned().collect()
     }
 
     /// Stops waiting for acknowledgements. The datagrams are neither sent again nor counted as failed.
-    pub fn forget_awaited(&mut self) {
+    pub(crate) fn forget_awaited(&mut self) {
         self.unacknowledged.reset();
     }
 

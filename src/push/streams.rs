@@ -50,7 +50,7 @@ const MAX_TOPICS: usize = 10_000;
 
 /// The part of a service that a client has subscribed to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Topic {
+pub(crate) struct Topic {
     /// The service. It may be one that doesn't exist yet.
     pub service: ServiceKey,
     /// The names of the clusters that the client wants to see, separated by commas. Empty for all clusters.
@@ -59,7 +59,7 @@ pub struct Topic {
 
 /// What the API shows about a connected subscriber.
 #[derive(Debug, Clone)]
-pub struct ClientInfo {
+pub(crate) struct ClientInfo {
     /// The address that the connection comes from.
     pub address: SocketAddr,
     /// Name and version of the client, such as `Nacos-Java-Client:v2.5.1`.
@@ -69,7 +69,7 @@ pub struct ClientInfo {
 }
 
 /// The services whose lists a connected client still has to get.
-pub struct Outbox {
+pub(crate) struct Outbox {
     /// Number of the connection. No other connection of this process has the same one.
     number: u64,
     /// The client at the other end of the connection, as soon as it has introduced itself.
@@ -122,12 +122,12 @@ impl OutboxState {
 
 impl Outbox {
     /// Creates the outbox of a connection that has no subscriptions yet. `number` must be unique in this process.
-    pub fn new(number: u64) -> Self {
+    pub(crate) fn new(number: u64) -> Self {
         Self { number, client: OnceLock::new(), state: Mutex::default() }
     }
 
     /// Records who is at the other end of the connection, for the API. Only the first call has an effect.
-    pub fn introduce(&self, client: ClientInfo) {
+    pub(crate) fn introduce(&self, client: ClientInfo) {
         // This fails if the client has introduced itself before.
         let _ = self.client.set(client);
     }
@@ -147,7 +147,7 @@ impl Outbox {
 
     /// Returns the next subscription whose list has to be sent to the client. If there is none, the calling task is
     /// woken when there is one.
-    pub fn poll_next(&self, cx: &mut Context<'_>) -> Poll<Arc<Topic>> {
+    pub(crate) fn poll_next(&self, cx: &mut Context<'_>) -> Poll<Arc<Topic>> {
         let mut state = self.state.lock();
         let Some((_, topic)) = state.due.pop_first() else {
             state.waker = Some(cx.waker().clone());
@@ -189,7 +189,7 @@ impl Outbox {
     }
 
     /// Records that the client has acknowledged the message with this number.
-    pub fn acknowledged(&self, message: u64) {
+    pub(crate) fn acknowledged(&self, message: u64) {
         if let Some((_, delivery)) = self.take_awaited(message, true) {
             delivery.acknowledge();
         }
@@ -215,7 +215,7 @@ impl Outbox {
 }
 
 /// The subscriptions of all connected clients.
-pub struct Streams {
+pub(crate) struct Streams {
     state: Mutex<State>,
     /// Services that have changed since the last call of [`Streams::tick`].
     changed: Mutex<HashSet<ServiceKey>>,
@@ -259,7 +259,7 @@ impl Default for Streams {
 impl Streams {
     /// Subscribes a client. Returns `false` if it has too many subscriptions or if its connection has ended. Call this
     /// method before reading the list for the answer. Then every change is either in that list or sent later.
-    pub fn subscribe(&self, outbox: &Arc<Outbox>, topic: Topic, now_ms: u64) -> bool {
+    pub(crate) fn subscribe(&self, outbox: &Arc<Outbox>, topic: Topic, now_ms: u64) -> bool {
         let topic = Arc::new(topic);
         let mut state = self.state.lock();
         let mut of_client = outbox.state.lock();
@@ -286,7 +286,7 @@ impl Streams {
     }
 
     /// Ends a subscription of a client.
-    pub fn unsubscribe(&self, outbox: &Outbox, topic: &Topic) {
+    pub(crate) fn unsubscribe(&self, outbox: &Outbox, topic: &Topic) {
         let mut state = self.state.lock();
         if outbox.state.lock().remove(topic) {
             state.remove(outbox.number, topic);
@@ -295,7 +295,7 @@ impl Streams {
     }
 
     /// Ends all subscriptions of a client, because its connection has ended.
-    pub fn remove(&self, outbox: &Outbox) {
+    pub(crate) fn remove(&self, outbox: &Outbox) {
         let mut state = self.state.lock();
         let closed = OutboxState { is_closed: true, ..OutboxState::default() };
         let topics = std::mem::replace(&mut *outbox.state.lock(), closed).topics;
@@ -304,7 +304,7 @@ impl Streams {
     }
 
     /// Notes which services have changed. If a client has only repeated its registration, subscribers need no new list.
-    pub fn note(&self, changes: &[Change]) {
+    pub(crate) fn note(&self, changes: &[Change]) {
         if self.count.load(Ordering::SeqCst) == 0 {
             return;
         }
@@ -336,7 +336,7 @@ impl Streams {
     }
 
     /// Waits until a service has changed.
-    pub async fn service_changed(&self) {
+    pub(crate) async fn service_changed(&self) {
         self.wake.notified().await;
     }
 
@@ -377,7 +377,7 @@ impl Streams {
     }
 
     /// Fills the outboxes with everything that is due at `now_ms`.
-    pub fn tick(&self, now_ms: u64) {
+    pub(crate) fn tick(&self, now_ms: u64) {
         let changed = std::mem::take(&mut *self.changed.lock());
         let mut state = self.state.lock();
         let mut due = state.throttle.due(now_ms);
@@ -433,7 +433,7 @@ impl Streams {
 
     /// Records that a list for `topic` is being sent to a client in the message with this number. If the client doesn't
     /// acknowledge it in time, it gets the list again.
-    pub fn sent(&self, outbox: &Arc<Outbox>, topic: &Arc<Topic>, message: u64, now_ms: u64) {
+    pub(crate) fn sent(&self, outbox: &Arc<Outbox>, topic: &Arc<Topic>, message: u64, now_ms: u64) {
         let mut state = self.state.lock();
         if outbox.expect(topic, message, &self.deliveries) {
             state.sent.push_back((now_ms + ANSWER_MS, Arc::downgrade(outbox), message));
@@ -441,12 +441,12 @@ impl Streams {
     }
 
     /// Number of subscriptions of connected clients.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.count.load(Ordering::Relaxed)
     }
 
     /// Calls `visit` for each connected subscriber of each service for which `is_wanted` returns `true`.
-    pub fn subscribers(
+    pub(crate) fn subscribers(
         &self,
         is_wanted: impl Fn(&ServiceKey) -> bool,
         mut visit: impl FnMut(&ServiceKey, &ClientInfo),

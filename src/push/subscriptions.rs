@@ -19,26 +19,26 @@ use super::unstored::{SubscriptionChange, Unstored};
 use crate::model::ServiceKey;
 use crate::model::subscription::{Subscription, SubscriptionKey};
 
-pub use crate::model::subscription::SubscriberKey;
+pub(crate) use crate::model::subscription::SubscriberKey;
 
 /// Maximum number of subscriptions from one client address. A gateway needs one for each service that it routes to.
-pub const MAX_OF_SOURCE: usize = 10_000;
+pub(crate) const MAX_OF_SOURCE: usize = 10_000;
 /// Maximum number of subscriptions of all services.
-pub const MAX_TOTAL: usize = 100_000;
+pub(crate) const MAX_TOTAL: usize = 100_000;
 /// Maximum number of subscriptions to one service whose datagrams go to the same IP address and port. They differ in
 /// other parameters, such as `clusters`, so each of them needs a datagram of its own.
-pub const MAX_AT_ADDRESS: u8 = 16;
+pub(crate) const MAX_AT_ADDRESS: u8 = 16;
 /// A client can limit its subscription to some clusters of a service with the parameter `clusters`. This is the maximum
 /// number of different values of this parameter for one service. After a change, the node has to build a list of
 /// instances for each value.
-pub const MAX_CLUSTERS: usize = 64;
+pub(crate) const MAX_CLUSTERS: usize = 64;
 /// Maximum total length of the texts in a subscription, in bytes. They are the names of the namespace, the service, the
 /// clusters and the application, and the client's `User-Agent`.
-pub const MAX_TEXT_BYTES: usize = 4_096;
+pub(crate) const MAX_TEXT_BYTES: usize = 4_096;
 
 /// A subscription that a client asks for.
 #[derive(Debug, Clone)]
-pub struct NewSubscription {
+pub(crate) struct NewSubscription {
     /// The service to subscribe to. It may be a service that doesn't exist yet.
     pub service: ServiceKey,
     /// The address, port and parameters that distinguish this subscriber from other subscribers of the same service.
@@ -54,7 +54,7 @@ pub struct NewSubscription {
 /// A subscription in memory. It may have expired already, because expired subscriptions are only removed from time to
 /// time.
 #[derive(Debug)]
-pub struct ActiveSubscription {
+pub(crate) struct ActiveSubscription {
     /// The data of the subscription that are also stored on disk.
     pub subscription: Arc<Subscription>,
     /// The number of the last datagram for this subscriber. It is `None` when the client has acknowledged the datagram.
@@ -160,14 +160,14 @@ impl Totals {
 
 /// The subscriptions of all services.
 #[derive(Default)]
-pub struct Subscriptions {
+pub(crate) struct Subscriptions {
     services: HashMap<ServiceKey, ServiceSubscriptions>,
     totals: Totals,
 }
 
 impl Subscriptions {
     /// Creates or renews a subscription. Returns `false` if there are too many subscriptions.
-    pub fn subscribe(&mut self, new: &NewSubscription, now_ms: u64) -> bool {
+    pub(crate) fn subscribe(&mut self, new: &NewSubscription, now_ms: u64) -> bool {
         let NewSubscription { service, key, source, app, grouped_names } = new;
         if self.renew(service, key, now_ms) {
             return true;
@@ -197,7 +197,7 @@ impl Subscriptions {
 
     /// Restores a subscription that was stored before a restart. Its full lifetime begins again. If there are too many
     /// subscriptions, this one is removed from disk instead, and the result is `false`.
-    pub fn restore(&mut self, key: SubscriptionKey, subscription: Arc<Subscription>, now_ms: u64) -> bool {
+    pub(crate) fn restore(&mut self, key: SubscriptionKey, subscription: Arc<Subscription>, now_ms: u64) -> bool {
         let has_room = self.has_room(&key.service, &key.subscriber, &subscription);
         if has_room {
             self.add(
@@ -221,7 +221,7 @@ impl Subscriptions {
 
     /// Notes that a subscription has to be removed from disk. It was stored before a restart and can't be restored, for
     /// example because it is too old.
-    pub fn forget(&mut self, key: SubscriptionKey) {
+    pub(crate) fn forget(&mut self, key: SubscriptionKey) {
         self.totals.unstored.end(key, true);
     }
 
@@ -240,22 +240,22 @@ impl Subscriptions {
     }
 
     /// Number of subscriptions. Expired subscriptions count until they are removed.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.totals.total
     }
 
     /// Number of services that have at least one subscription.
-    pub fn service_count(&self) -> usize {
+    pub(crate) fn service_count(&self) -> usize {
         self.services.len()
     }
 
     /// Returns all services that have subscriptions, each with the number of its subscriptions.
-    pub fn counts(&self) -> Vec<(ServiceKey, usize)> {
+    pub(crate) fn counts(&self) -> Vec<(ServiceKey, usize)> {
         self.services.iter().map(|(service, of_service)| (service.clone(), of_service.all.len())).collect()
     }
 
     /// Whether a service has at least one subscription.
-    pub fn has(&self, service: &ServiceKey) -> bool {
+    pub(crate) fn has(&self, service: &ServiceKey) -> bool {
         self.services.contains_key(service)
     }
 
@@ -265,18 +265,18 @@ impl Subscriptions {
     }
 
     /// Iterates over the subscriptions of all services.
-    pub fn iter(&self) -> impl Iterator<Item = (&ServiceKey, &SubscriberKey, &ActiveSubscription)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&ServiceKey, &SubscriberKey, &ActiveSubscription)> {
         self.services.iter().flat_map(|(service, of)| of.all.iter().map(move |(key, one)| (service, &**key, one)))
     }
 
     /// Finds a subscription by its service and its key.
-    pub fn get_mut(&mut self, service: &ServiceKey, key: &SubscriberKey) -> Option<&mut ActiveSubscription> {
+    pub(crate) fn get_mut(&mut self, service: &ServiceKey, key: &SubscriberKey) -> Option<&mut ActiveSubscription> {
         self.services.get_mut(service)?.all.get_mut(key)
     }
 
     /// Renews a subscription, because its client has asked for the list of instances or acknowledged a datagram.
     /// Returns `false` if there is no such subscription.
-    pub fn renew(&mut self, service: &ServiceKey, key: &SubscriberKey, now_ms: u64) -> bool {
+    pub(crate) fn renew(&mut self, service: &ServiceKey, key: &SubscriberKey, now_ms: u64) -> bool {
         self.renewed(service, key, now_ms).is_some()
     }
 
@@ -300,7 +300,7 @@ impl Subscriptions {
     ///
     /// Calls `ended` for each removed subscriber. The arguments are its address and the number of its unacknowledged
     /// datagram, or `None` if there is no such datagram.
-    pub fn living(
+    pub(crate) fn living(
         &mut self,
         service: &ServiceKey,
         now_ms: u64,
@@ -333,7 +333,7 @@ impl Subscriptions {
     /// Removes all subscriptions whose clients have sent nothing within the last `life_ms` milliseconds. Calls `ended`
     /// for each of them. The arguments are the address of the subscriber and the number of its unacknowledged datagram,
     /// or `None` if there is no such datagram.
-    pub fn sweep(&mut self, now_ms: u64, life_ms: u64, ended: impl FnMut(SocketAddr, Option<i64>)) {
+    pub(crate) fn sweep(&mut self, now_ms: u64, life_ms: u64, ended: impl FnMut(SocketAddr, Option<i64>)) {
         let since_ms = now_ms.saturating_sub(life_ms);
         self.remove(|subscription| subscription.heard_ms < since_ms, ended);
     }
@@ -341,7 +341,7 @@ impl Subscriptions {
     /// Removes expired subscriptions to make room for new ones. If a client address or the whole node has reached its
     /// limit, this also removes subscriptions that were restored after a restart and have not been renewed since. Their
     /// clients may no longer exist.
-    pub fn make_room(&mut self, now_ms: u64, life_ms: u64, ended: impl FnMut(SocketAddr, Option<i64>)) {
+    pub(crate) fn make_room(&mut self, now_ms: u64, life_ms: u64, ended: impl FnMut(SocketAddr, Option<i64>)) {
         let (since_ms, is_full) = (now_ms.saturating_sub(life_ms), self.totals.total >= MAX_TOTAL);
         let of_source = self.totals.of_source.iter().filter(|(_, count)| **count >= MAX_OF_SOURCE);
         let full: HashSet<IpAddr> = of_source.map(|(source, _)| *source).collect();
@@ -372,7 +372,7 @@ impl Subscriptions {
     }
 
     /// Returns up to `limit` changes of subscriptions that have to be written to disk.
-    pub fn unstored(&self, limit: usize) -> Vec<SubscriptionChange> {
+    pub(crate) fn unstored(&self, limit: usize) -> Vec<SubscriptionChange> {
         let look_up = |key: &SubscriptionKey| {
             let one = self.services.get(&key.service)?.all.get(&key.subscriber)?;
             Some(one.subscription.clone())
@@ -382,7 +382,7 @@ impl Subscriptions {
 
     /// Marks `changes` as stored, because the thread that writes to disk has accepted them. After that,
     /// [`unstored`](Self::unstored) no longer returns them.
-    pub fn stored(&mut self, changes: &[SubscriptionChange]) {
+    pub(crate) fn stored(&mut self, changes: &[SubscriptionChange]) {
         self.totals.unstored.stored(changes);
         for (key, _) in changes.iter().filter(|(_, one)| one.is_some()) {
             if let Some(one) = self.get_mut(&key.service, &key.subscriber) {

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use crate::model::ServiceKey;
 
 /// Minimum time between two datagrams about the same service, in ms (`spec/push.md`).
-pub const PAUSE_MS: u64 = 1_000;
+pub(crate) const PAUSE_MS: u64 = 1_000;
 
 /// The pause between two notifications about the same service.
 struct Pause {
@@ -20,7 +20,7 @@ struct Pause {
 }
 
 /// Remembers the services whose subscribers were notified a short time ago.
-pub struct Throttle {
+pub(crate) struct Throttle {
     /// Minimum time between two notifications about the same service, in ms.
     pause_ms: u64,
     pauses: HashMap<ServiceKey, Pause>,
@@ -35,14 +35,14 @@ impl Default for Throttle {
 
 impl Throttle {
     /// Creates a limit that leaves at least `pause_ms` between two notifications about the same service.
-    pub fn new(pause_ms: u64) -> Self {
+    pub(crate) fn new(pause_ms: u64) -> Self {
         Self { pause_ms, pauses: HashMap::new() }
     }
 
     /// Notes a change of a service. Returns `true` if its subscribers have to be notified now. Otherwise they were
     /// notified a short time ago, and [`due`](Self::due) returns the service later. Call this method before
     /// reading the instances of the service, so that no later change is missed.
-    pub fn changed(&mut self, service: ServiceKey, now_ms: u64) -> bool {
+    pub(crate) fn changed(&mut self, service: ServiceKey, now_ms: u64) -> bool {
         if let Some(pause) = self.pauses.get_mut(&service) {
             pause.changed = true;
             return false;
@@ -68,7 +68,7 @@ impl Throttle {
 
     /// Returns the services whose changes had to wait and can be sent now. A change has to wait if the subscribers of
     /// the service were notified a short time before.
-    pub fn due(&mut self, now_ms: u64) -> Vec<ServiceKey> {
+    pub(crate) fn due(&mut self, now_ms: u64) -> Vec<ServiceKey> {
         let mut due = Vec::new();
         self.pauses.retain(|service, pause| {
             if pause.until_ms > now_ms {

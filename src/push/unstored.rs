@@ -9,11 +9,11 @@ use std::sync::Arc;
 use crate::model::subscription::{Subscription, SubscriptionKey};
 
 /// A change of the subscriptions on disk. `Some` writes a subscription with this key, and `None` removes it.
-pub type SubscriptionChange = (SubscriptionKey, Option<Arc<Subscription>>);
+pub(crate) type SubscriptionChange = (SubscriptionKey, Option<Arc<Subscription>>);
 
 /// The keys of subscriptions that have begun or ended since they were last written to disk.
 #[derive(Default)]
-pub struct Unstored {
+pub(crate) struct Unstored {
     /// New subscriptions that have to be written to disk.
     begun: HashSet<SubscriptionKey>,
     /// Ended subscriptions that have to be removed from disk.
@@ -23,7 +23,7 @@ pub struct Unstored {
 impl Unstored {
     /// Notes that a subscription has begun. Returns `true` if an earlier subscription with the same key is still on
     /// disk.
-    pub fn begin(&mut self, key: SubscriptionKey) -> bool {
+    pub(crate) fn begin(&mut self, key: SubscriptionKey) -> bool {
         let is_stored = self.ended.remove(&key);
         self.begun.insert(key);
         is_stored
@@ -31,7 +31,7 @@ impl Unstored {
 
     /// Notes that a subscription has ended. If `is_stored` is `true`, a subscription with this key is on disk and has
     /// to be removed.
-    pub fn end(&mut self, key: SubscriptionKey, is_stored: bool) {
+    pub(crate) fn end(&mut self, key: SubscriptionKey, is_stored: bool) {
         self.begun.remove(&key);
         if is_stored {
             self.ended.insert(key);
@@ -40,7 +40,7 @@ impl Unstored {
 
     /// Returns up to `limit` changes that have to be written to disk. The function `look_up` finds the content of a new
     /// subscription. Removals come first, so that there are never too many subscriptions on disk.
-    pub fn next(
+    pub(crate) fn next(
         &self,
         limit: usize,
         look_up: impl Fn(&SubscriptionKey) -> Option<Arc<Subscription>>,
@@ -51,7 +51,7 @@ impl Unstored {
     }
 
     /// Forgets `changes`, because the thread that writes to disk has accepted them.
-    pub fn stored(&mut self, changes: &[SubscriptionChange]) {
+    pub(crate) fn stored(&mut self, changes: &[SubscriptionChange]) {
         for (key, _) in changes {
             self.begun.remove(key);
             self.ended.remove(key);

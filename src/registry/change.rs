@@ -97,7 +97,7 @@ impl Change {
 
     /// Sets the cause of a change. The registry doesn't know why it is changed, so it creates each change with a
     /// preliminary cause. The caller knows the reason and sets it with this method.
-    pub fn because_of(mut self, why: Cause) -> Self {
+    pub(crate) fn because_of(mut self, why: Cause) -> Self {
         if let Change::Put { cause, .. } | Change::Removed { cause, .. } | Change::ServiceRemoved { cause, .. } =
             &mut self
         {

@@ -63,7 +63,7 @@ impl Default for CheckTimes {
 impl CheckTimes {
     /// Updates the times after a health check. `smoothed_ms` is the new moving average. `sample_ms` is the duration of
     /// the check that has just ended.
-    pub fn note(&self, smoothed_ms: i64, sample_ms: Option<i64>) {
+    pub(crate) fn note(&self, smoothed_ms: i64, sample_ms: Option<i64>) {
         self.smoothed_ms.store(smoothed_ms, Ordering::Relaxed);
         if let Some(sample_ms) = sample_ms {
             self.best_ms.fetch_min(sample_ms, Ordering::Relaxed);
@@ -85,12 +85,12 @@ impl CheckTimes {
 
     /// The durations of the shortest and the longest check in ms. Before the first check they are `i64::MAX` and 0, as
     /// in Nacos.
-    pub fn range_ms(&self) -> (i64, i64) {
+    pub(crate) fn range_ms(&self) -> (i64, i64) {
         (self.best_ms.load(Ordering::Relaxed), self.worst_ms.load(Ordering::Relaxed))
     }
 
     /// The moving average of the duration of checks in ms, or `None` while the cluster is not checked.
-    pub fn smoothed_ms(&self) -> Option<i64> {
+    pub(crate) fn smoothed_ms(&self) -> Option<i64> {
         Some(self.smoothed_ms.load(Ordering::Relaxed)).filter(|ms| *ms >= 0)
     }
 }

@@ -26,13 +26,13 @@ fn hash(write: impl FnOnce(&mut <FixedState as BuildHasher>::Hasher)) -> u64 {
 }
 
 /// Hashes the key of a service. Nodes send this number instead of the name when they compare their services.
-pub fn of_service(key: &ServiceKey) -> u64 {
+pub(crate) fn of_service(key: &ServiceKey) -> u64 {
     hash(|hasher| key.hash(hasher))
 }
 
 /// Combines two hashes of a service into one. `number` is the hash of its key, and `digest` is the sum of the hashes of
 /// its instances. To compare many services at once, two nodes compare the sums of these combined hashes.
-pub fn of_pair(number: u64, digest: u64) -> u64 {
+pub(crate) fn of_pair(number: u64, digest: u64) -> u64 {
     hash(|hasher| (number, digest).hash(hasher))
 }
 
@@ -48,13 +48,13 @@ pub(super) fn of_position(position: Option<&str>) -> u64 {
 }
 
 /// Hashes the address of an instance within its service.
-pub fn of_address(cluster: &str, ip: &str, port: i32, ephemeral: bool) -> u64 {
+pub(crate) fn of_address(cluster: &str, ip: &str, port: i32, ephemeral: bool) -> u64 {
     hash(|hasher| (cluster, ip, port, ephemeral).hash(hasher))
 }
 
 /// Hashes the content of an instance, that is everything that a request can set. The health and the version of the
 /// instance are left out.
-pub fn fingerprint(instance: &Instance) -> u64 {
+pub(crate) fn fingerprint(instance: &Instance) -> u64 {
     hash(|hasher| {
         (instance.weight.to_bits(), instance.enabled, instance.is_marked(), instance.removed).hash(hasher);
         (&instance.id, &instance.app).hash(hasher);
@@ -92,7 +92,7 @@ fn hash_metadata(metadata: Option<&Metadata>, hasher: &mut impl Hasher) {
 /// Returns the digest of an instance, a hash with which two nodes find out whether they have the same data. `address`
 /// is the hash of the address of the instance. The digest of a persistent instance only depends on its address and its
 /// health, because Raft keeps everything else equal on all nodes.
-pub fn of_instance(address: u64, ephemeral: bool, instance: &Instance) -> u64 {
+pub(crate) fn of_instance(address: u64, ephemeral: bool, instance: &Instance) -> u64 {
     with_fingerprint(address, ephemeral, instance, if ephemeral { fingerprint(instance) } else { 0 })
 }
 
@@ -108,7 +108,7 @@ pub(super) fn with_fingerprint(address: u64, ephemeral: bool, instance: &Instanc
 
 /// Returns two hashes of an instance. The first is the hash of its address ([`of_address`]). The second shows whether
 /// two nodes have the same data about the instance ([`of_instance`]).
-pub fn of_fact(key: &InstanceKey, instance: &Instance) -> (u64, u64) {
+pub(crate) fn of_fact(key: &InstanceKey, instance: &Instance) -> (u64, u64) {
     let address = of_address(&key.cluster, &key.ip, key.port, key.ephemeral);
     (address, of_instance(address, key.ephemeral, instance))
 }

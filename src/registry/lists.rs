@@ -45,7 +45,7 @@ pub enum ListForm {
 impl ListForm {
     /// Returns the form for a client of the HTTP API of Nacos 1.x. `grouped_names` says whether the client expects the
     /// names of services with their groups.
-    pub fn of_http(grouped_names: bool) -> Self {
+    pub(crate) fn of_http(grouped_names: bool) -> Self {
         if grouped_names { ListForm::GroupedNames } else { ListForm::PlainNames }
     }
 }
@@ -135,7 +135,7 @@ pub struct ServiceView {
 impl ServiceView {
     /// All instances with their current content, in order of cluster, IP address and port. Each [`Slot`] holds the time
     /// of the last heartbeat.
-    pub fn instances(&self) -> Vec<(Arc<Slot>, Arc<Instance>)> {
+    pub(crate) fn instances(&self) -> Vec<(Arc<Slot>, Arc<Instance>)> {
         self.slots.iter().map(|slot| (slot.clone(), slot.instance())).collect()
     }
 

@@ -9,7 +9,7 @@ use crate::model::GROUP_SEPARATOR;
 
 /// Whether Nacos 1.x allows this grouped name (`group@@name`). The allowed characters are `[0-9a-zA-Z@.:_-]`
 /// (`spec/instance-api.md` 1.3).
-pub fn is_service_name(name: &str) -> bool {
+pub(crate) fn is_service_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"@.:_-".contains(&b))
 }
 
@@ -27,12 +27,12 @@ pub(crate) fn check_storable_name(name: &str) -> Result<()> {
 }
 
 /// Whether a cluster may have this name. The allowed characters are `[0-9a-zA-Z-]` (`spec/instance-api.md` 1.3).
-pub fn is_cluster_name(name: &str) -> bool {
+pub(crate) fn is_cluster_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
 }
 
 /// Returns an error that names the allowed characters if Nacos 1.x refuses this grouped name (`group@@name`).
-pub fn check_service_name(name: &str) -> Result<()> {
+pub(crate) fn check_service_name(name: &str) -> Result<()> {
     if is_service_name(name) {
         return Ok(());
     }
@@ -41,7 +41,7 @@ pub fn check_service_name(name: &str) -> Result<()> {
 }
 
 /// Returns an error that names the allowed characters if a cluster can't have this name.
-pub fn check_cluster_name(name: &str) -> Result<()> {
+pub(crate) fn check_cluster_name(name: &str) -> Result<()> {
     if is_cluster_name(name) {
         return Ok(());
     }

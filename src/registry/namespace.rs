@@ -15,7 +15,7 @@ use super::{Service, fitting_capacity};
 use crate::model::ServiceKey;
 
 /// A namespace with at least one service. The registry removes a namespace together with its last service.
-pub struct Namespace {
+pub(crate) struct Namespace {
     name: Arc<str>,
     services: RwLock<Services>,
 }
@@ -43,28 +43,28 @@ impl Namespace {
     }
 
     /// The id of the namespace, for example `public`.
-    pub fn name(&self) -> &Arc<str> {
+    pub(crate) fn name(&self) -> &Arc<str> {
         &self.name
     }
 
     /// Finds a service by its name, which contains the group (`group@@name`).
-    pub fn service(&self, name: &str) -> Option<Arc<Service>> {
+    pub(crate) fn service(&self, name: &str) -> Option<Arc<Service>> {
         self.services.read().by_name.get(name).cloned()
     }
 
     /// All services, sorted by name.
-    pub fn services(&self) -> Vec<Arc<Service>> {
+    pub(crate) fn services(&self) -> Vec<Arc<Service>> {
         self.services.read().in_order.values().cloned().collect()
     }
 
     /// The number of services whose names start with `prefix`. The names begin with the group (`group@@name`).
-    pub fn count(&self, prefix: &str) -> usize {
+    pub(crate) fn count(&self, prefix: &str) -> usize {
         self.services.read().starting_with(prefix).count()
     }
 
     /// One page of the services whose grouped names (`group@@name`) start with `prefix`, in order of names. `range`
     /// says which of these services are on the page, counted from 0. Only the services of the page are cloned.
-    pub fn page(&self, prefix: &str, range: Range<usize>) -> Vec<Arc<Service>> {
+    pub(crate) fn page(&self, prefix: &str, range: Range<usize>) -> Vec<Arc<Service>> {
         let services = self.services.read();
         services.starting_with(prefix).skip(range.start).take(range.len()).cloned().collect()
     }

@@ -35,11 +35,11 @@ static DEFAULT_CLUSTER_SETTINGS: LazyLock<Arc<ClusterSettings>> = LazyLock::new(
 /// When the timeout of an instance has ended, this many ms pass before the instance becomes unhealthy or is removed.
 /// The last heartbeat may still be on its way at that moment, and the clock that dates heartbeats only advances in
 /// small steps. Nacos looks for missing heartbeats every 5 s, so there the delay is 0 to 5 s (`spec/health.md` 1.2).
-pub const EXPIRY_GRACE_MS: u64 = 1_000;
+pub(crate) const EXPIRY_GRACE_MS: u64 = 1_000;
 
 /// The numbers of clusters and instances of a service, all counted at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Counts {
+pub(crate) struct Counts {
     /// Number of clusters (groups of instances within the service), including empty ones.
     pub clusters: usize,
     /// Number of ephemeral and persistent instances, including disabled ones.
@@ -175,7 +175,7 @@ impl Service {
 
     /// The digest (sum of hashes) of the instances. Two nodes with the same instances have the same digest, see
     /// [`digest`].
-    pub fn digest(&self) -> u64 {
+    pub(crate) fn digest(&self) -> u64 {
         self.digest.load(Ordering::Relaxed)
     }
 
@@ -196,18 +196,18 @@ impl Service {
     }
 
     /// The clusters (groups of instances) of the service, in the order in which they were created.
-    pub fn clusters(&self) -> Vec<ClusterEntry> {
+    pub(crate) fn clusters(&self) -> Vec<ClusterEntry> {
         self.state.read().clusters.clone()
     }
 
     /// Finds the instance at an address. `ephemeral` says whether the ephemeral or the persistent one is wanted.
-    pub fn find(&self, cluster: &str, ip: &str, port: i32, ephemeral: bool) -> Option<Arc<Slot>> {
+    pub(crate) fn find(&self, cluster: &str, ip: &str, port: i32, ephemeral: bool) -> Option<Arc<Slot>> {
         self.state.read().find(cluster, ip, port, ephemeral).cloned()
     }
 
     /// Finds an instance at an address. If a persistent and an ephemeral one have this address, the persistent one is
     /// returned.
-    pub fn find_either(&self, cluster: &str, ip: &str, port: i32) -> Option<Arc<Slot>> {
+    pub(crate) fn find_either(&self, cluster: &str, ip: &str, port: i32) -> Option<Arc<Slot>> {
         let state = self.state.read();
         let persistent = if state.persistent == 0 { None } else { state.find(cluster, ip, port, false) };
         persistent.or_else(|| state.find(cluster, ip, port, true)).cloned()
@@ -224,13 +224,13 @@ impl Service {
     }
 
     /// Number of ephemeral instances.
-    pub fn ephemeral_count(&self) -> usize {
+    pub(crate) fn ephemeral_count(&self) -> usize {
         let state = self.state.read();
         state.slots.len() - state.persistent
     }
 
     /// Whether the service has no instances.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
@@ -241,7 +241,7 @@ impl Service {
 
     /// Whether `test` returns `true` for any instance. The service stays locked while `test` runs, so `test` must be
     /// quick.
-    pub fn any(&self, test: impl FnMut(&Arc<Slot>) -> bool) -> bool {
+    pub(crate) fn any(&self, test: impl FnMut(&Arc<Slot>) -> bool) -> bool {
         self.state.read().slots.iter().any(test)
     }
 
@@ -255,7 +255,7 @@ impl Service {
     }
 
     /// Counts clusters and instances. This looks at every instance.
-    pub fn counts(&self) -> Counts {
+    pub(crate) fn counts(&self) -> Counts {
         let state = self.state.read();
         let clusters = state.clusters.len();
         let mut counts =
@@ -293,7 +293,7 @@ impl Service {
 
     /// Returns the list of instances that was built for an earlier request, if that request had the same parameters and
     /// the service hasn't changed since.
-    pub fn list(&self, key: &ListKey<'_>) -> Option<Bytes> {
+    pub(crate) fn list(&self, key: &ListKey<'_>) -> Option<Bytes> {
         self.lists.read().get(key).map(|list| list.printed().clone())
     }
 
@@ -319,7 +319,7 @@ impl Service {
 
     /// Keeps a list of instances for later requests. The list was built from `view`, which is a copy of the service. If
     /// the service has changed since, the list is outdated and is not kept.
-    pub fn keep_list(&self, view: &ServiceView, key: &ListKey<'_>, bytes: &Bytes) {
+    pub(crate) fn keep_list(&self, view: &ServiceView, key: &ListKey<'_>, bytes: &Bytes) {
         let mut lists = self.lists.write();
         if self.version.load(Ordering::Acquire) == view.version {
             lists.keep(key, bytes.clone());
@@ -329,7 +329,7 @@ impl Service {
     /// Returns the earliest time for the JSON field `lastRefTime`, in Unix ms, of a list that is built from
     /// `view`. Clients ignore a list with an earlier time than the list they have. So the time grows whenever the
     /// service changes (`spec/clients.md` 1, row 20).
-    pub fn ref_ms(&self, view: &ServiceView, now_ms: u64) -> u64 {
+    pub(crate) fn ref_ms(&self, view: &ServiceView, now_ms: u64) -> u64 {
         let mut lists = self.lists.write();
         let current = self.version.load(Ordering::Acquire) == view.version;
         if lists.ref_ms != 0 {
@@ -347,7 +347,7 @@ impl Service {
 
     /// Returns the checksum that the Nacos API shows for a service. `make` computes it from `view`. The result is kept
     /// until the service changes.
-    pub fn checksum(&self, view: &ServiceView, make: impl FnOnce() -> String) -> Arc<str> {
+    pub(crate) fn checksum(&self, view: &ServiceView, make: impl FnOnce() -> String) -> Arc<str> {
         let current = || self.version.load(Ordering::Acquire) == view.version;
         if let Some(known) = self.lists.read().checksum.as_ref().filter(|_| current()) {
             return known.clone();
@@ -362,7 +362,7 @@ impl Service {
 
     /// Returns the checksum that Nacos nodes use to compare the ephemeral instances of a service. `make` computes it.
     /// The result is kept until the service changes.
-    pub fn list_checksum(&self, make: impl FnOnce(&ServiceView) -> Arc<str>) -> Arc<str> {
+    pub(crate) fn list_checksum(&self, make: impl FnOnce(&ServiceView) -> Arc<str>) -> Arc<str> {
         {
             let _unchanged = self.state.read();
             if let Some(known) = &self.lists.read().list_checksum {
@@ -411,7 +411,7 @@ impl Service {
     /// The time at which a client was last known to be alive, in ms on the clock for heartbeats (`AwakeClock`). It is 0
     /// if this node hasn't heard of the client since the start. The client may have sent a heartbeat to this node, or
     /// another node may have reported that the client is alive.
-    pub fn heard_ms(&self, slot: &Slot) -> u64 {
+    pub(crate) fn heard_ms(&self, slot: &Slot) -> u64 {
         let beaten_ms = slot.last_beat_ms();
         // Another node may receive the heartbeats of this service. At `equal_ms`, it last reported that the clients are
         // alive. The report doesn't cover instances that were added later or whose heartbeats are late.
@@ -427,7 +427,7 @@ impl Service {
     }
 
     /// Returns what this node knows about a registered instance and can send to its peers.
-    pub fn known(&self, slot: &Slot, now: Now) -> Fact {
+    pub(crate) fn known(&self, slot: &Slot, now: Now) -> Fact {
         let mut instance = slot.instance();
         if !slot.is_ephemeral() {
             // Peers only take the health of a persistent instance. They get the rest, which may be large, from Raft.
@@ -437,17 +437,17 @@ impl Service {
     }
 
     /// Whether the service has an ephemeral instance.
-    pub fn has_ephemeral(&self) -> bool {
+    pub(crate) fn has_ephemeral(&self) -> bool {
         self.ephemeral_count() > 0
     }
 
     /// Whether the service has a persistent instance.
-    pub fn has_persistent(&self) -> bool {
+    pub(crate) fn has_persistent(&self) -> bool {
         self.state.read().persistent > 0
     }
 
     /// Returns everything that must be on disk for this service: its settings, its clusters and its instances.
-    pub fn rows(&self) -> Vec<Row> {
+    pub(crate) fn rows(&self) -> Vec<Row> {
         let state = self.state.read();
         let mut rows = self.settings_rows_of(&state);
         rows.extend(state.slots.iter().map(|slot| Row::Instance(slot.key(&self.key), Some(slot.instance()))));
@@ -468,7 +468,7 @@ impl Service {
 
     /// Returns the data of this service that are equal on all members of a cluster, because Raft replicates them. That
     /// is everything except ephemeral instances.
-    pub fn agreed_rows(&self) -> Vec<Row> {
+    pub(crate) fn agreed_rows(&self) -> Vec<Row> {
         let state = self.state.read();
         let mut rows = self.settings_rows_of(&state);
         if state.persistent > 0 {

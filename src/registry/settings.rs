@@ -20,7 +20,7 @@ use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 
 /// All settings that operators have made, as this node knows them.
 #[derive(Default)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// The switches that are in force. They differ from the stored ones after a change that is only for debugging, see
     /// [`override_switches`](Self::override_switches).
     switches: RwLock<Arc<Switches>>,
@@ -37,12 +37,12 @@ impl Settings {
     }
 
     /// Returns the switches that are in force.
-    pub fn switches(&self) -> Arc<Switches> {
+    pub(crate) fn switches(&self) -> Arc<Switches> {
         self.switches.read().clone()
     }
 
     /// Returns the switches as they are stored. Changes that an operator made only for debugging are not included.
-    pub fn stored_switches(&self) -> Arc<Switches> {
+    pub(crate) fn stored_switches(&self) -> Arc<Switches> {
         match self.get(&SettingKey::Switches).as_deref() {
             Some(Setting::Switches(switches)) => Arc::new((**switches).clone()),
             _ => Arc::default(),
@@ -51,17 +51,17 @@ impl Settings {
 
     /// Changes the switches on this node without storing them. The change lasts until somebody stores a change of a
     /// switch, or until the node restarts.
-    pub fn override_switches(&self, switches: Switches) {
+    pub(crate) fn override_switches(&self, switches: Switches) {
         *self.switches.write() = Arc::new(switches);
     }
 
     /// Finds a setting by its key.
-    pub fn get(&self, key: &SettingKey) -> Option<Arc<Setting>> {
+    pub(crate) fn get(&self, key: &SettingKey) -> Option<Arc<Setting>> {
         self.stored.read().get(key).cloned()
     }
 
     /// Finds the name and description that an operator gave to the namespace with this id.
-    pub fn namespace(&self, id: &str) -> Option<Namespace> {
+    pub(crate) fn namespace(&self, id: &str) -> Option<Namespace> {
         match self.get(&SettingKey::Namespace(id.into())).as_deref() {
             Some(Setting::Namespace(namespace)) => Some(namespace.clone()),
             _ => None,
@@ -73,7 +73,7 @@ impl Settings {
     }
 
     /// The ids of all namespaces that operators have created, with their names and descriptions, in order of creation.
-    pub fn namespaces(&self) -> Vec<(Arc<str>, Namespace)> {
+    pub(crate) fn namespaces(&self) -> Vec<(Arc<str>, Namespace)> {
         let mut all = self.collect(|key, setting| match (key, setting) {
             (SettingKey::Namespace(id), Setting::Namespace(namespace)) => Some((id.clone(), namespace.clone())),
             _ => None,
@@ -83,7 +83,7 @@ impl Settings {
     }
 
     /// Finds a user by name.
-    pub fn user(&self, name: &str) -> Option<User> {
+    pub(crate) fn user(&self, name: &str) -> Option<User> {
         match self.get(&SettingKey::User(name.into())).as_deref() {
             Some(Setting::User(user)) => Some(user.clone()),
             _ => None,
@@ -91,7 +91,7 @@ impl Settings {
     }
 
     /// All users with their names, in order of creation.
-    pub fn users(&self) -> Vec<(Arc<str>, User)> {
+    pub(crate) fn users(&self) -> Vec<(Arc<str>, User)> {
         let mut all = self.collect(|key, setting| match (key, setting) {
             (SettingKey::User(name), Setting::User(user)) => Some((name.clone(), user.clone())),
             _ => None,
@@ -101,7 +101,7 @@ impl Settings {
     }
 
     /// All `(role, user)` pairs, in the order in which they were granted.
-    pub fn roles(&self) -> Vec<(Arc<str>, Arc<str>)> {
+    pub(crate) fn roles(&self) -> Vec<(Arc<str>, Arc<str>)> {
         let mut all = self.collect(|key, setting| match (key, setting) {
             (SettingKey::Role { role, user }, Setting::Role(at)) => Some((*at, (role.clone(), user.clone()))),
             _ => None,
@@ -111,7 +111,7 @@ impl Settings {
     }
 
     /// All `(role, resource, action)` triples, in the order in which they were granted.
-    pub fn permissions(&self) -> Vec<(Arc<str>, Arc<str>, Arc<str>)> {
+    pub(crate) fn permissions(&self) -> Vec<(Arc<str>, Arc<str>, Arc<str>)> {
         let mut all = self.collect(|key, setting| match (key, setting) {
             (SettingKey::Permission { role, resource, action }, Setting::Permission(at)) => {
                 Some((*at, (role.clone(), resource.clone(), action.clone())))
@@ -129,7 +129,7 @@ impl Settings {
     }
 
     /// The names of the roles that a user has, from an admin or from groups, in alphabetical order.
-    pub fn roles_of(&self, user: &str) -> Vec<Arc<str>> {
+    pub(crate) fn roles_of(&self, user: &str) -> Vec<Arc<str>> {
         let mut roles = self.granted_to(user);
         let Some(outsider) = self.outsider(user) else { return roles };
         let Some(of_groups) = outsider.roles else { return Vec::new() };
@@ -165,7 +165,7 @@ impl Settings {
 
     /// Whether a role has a permission for which `fits` returns `true`. `fits` gets the resource and the action of each
     /// permission.
-    pub fn any_permission(&self, role: &str, fits: impl Fn(&str, &str) -> bool) -> bool {
+    pub(crate) fn any_permission(&self, role: &str, fits: impl Fn(&str, &str) -> bool) -> bool {
         let first = SettingKey::Permission { role: role.into(), resource: "".into(), action: "".into() };
         let stored = self.stored.read();
         let mut permissions = stored.range(first..).map_while(|(key, _)| match key {
@@ -182,7 +182,7 @@ impl Settings {
 
     /// Returns the number for the next new namespace, user, role or permission. It is greater than all existing
     /// numbers. So sorting by number gives the order of creation.
-    pub fn next_number(&self) -> u64 {
+    pub(crate) fn next_number(&self) -> u64 {
         let number = |setting: &Setting| match setting {
             Setting::Switches(_) | Setting::RaftPosition(_) => 0,
             Setting::Namespace(namespace) => namespace.created,
@@ -216,7 +216,7 @@ impl Settings {
     }
 
     /// Returns all settings that are equal on all members of a cluster, because Raft replicates them.
-    pub fn agreed_rows(&self) -> Vec<Row> {
+    pub(crate) fn agreed_rows(&self) -> Vec<Row> {
         let stored = self.stored.read();
         let rows = stored.iter().map(|(key, setting)| Row::Setting(key.clone(), Some(setting.clone())));
         rows.filter(|row| RowKind::of(row).is_agreed()).collect()
@@ -224,7 +224,7 @@ impl Settings {
 
     /// The position in the Raft log up to which this node has applied all entries. It is a text that only the module
     /// `consensus` can read.
-    pub fn agreed(&self) -> Option<Arc<str>> {
+    pub(crate) fn agreed(&self) -> Option<Arc<str>> {
         match self.get(&SettingKey::RaftPosition).as_deref() {
             Some(Setting::RaftPosition(position)) => Some(position.clone()),
             _ => None,

@@ -75,7 +75,7 @@ const TIME: u64 = UNCONFIRMED - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Arrival {
+pub(crate) enum Arrival {
     /// The heartbeat came in time.
     InTime,
     /// The heartbeat came after the node had decided to make the instance unhealthy, or had presumed it dead. The
@@ -154,28 +154,28 @@ impl Slot {
     }
 
     /// The name of the cluster that the instance belongs to.
-    pub fn cluster(&self) -> &Arc<str> {
+    pub(crate) fn cluster(&self) -> &Arc<str> {
         &self.cluster
     }
 
     /// The IP address or host name of the instance.
-    pub fn ip(&self) -> &str {
+    pub(crate) fn ip(&self) -> &str {
         &self.ip
     }
 
     /// The port of the instance. Nacos allows any 32-bit number.
-    pub fn port(&self) -> i32 {
+    pub(crate) fn port(&self) -> i32 {
         self.port
     }
 
     /// Whether `address` names this instance, either as `ip` or as `ip:port`, in any spelling.
-    pub fn is_at(&self, address: &str) -> bool {
+    pub(crate) fn is_at(&self, address: &str) -> bool {
         let is_with_port = |(host, port): (&str, &str)| port.parse() == Ok(self.port) && is_same(host, &self.ip);
         is_same(address, &self.ip) || address.rsplit_once(':').is_some_and(is_with_port)
     }
 
     /// Whether the instance is ephemeral. An ephemeral instance is removed when its client sends no more heartbeats.
-    pub fn is_ephemeral(&self) -> bool {
+    pub(crate) fn is_ephemeral(&self) -> bool {
         self.ephemeral
     }
 
@@ -232,13 +232,13 @@ impl Slot {
     }
 
     /// The digest (hash) of the instance. The digest of a service is the sum of the digests of its instances.
-    pub fn digest(&self) -> u64 {
+    pub(crate) fn digest(&self) -> u64 {
         self.digest.load(Ordering::Relaxed)
     }
 
     /// Notes a heartbeat that the client sent at `now_ms`. This takes no lock.
     #[must_use = "a beat that comes too late must not be acknowledged"]
-    pub fn beat(&self, now_ms: u64) -> Arrival {
+    pub(crate) fn beat(&self, now_ms: u64) -> Arrival {
         let kept = PRESUMED_DEAD | BY_SILENCE | REMOTE | SPARED;
         let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & kept));
         match noted {
@@ -279,14 +279,14 @@ impl Slot {
     /// Notes that the instance is about to become unhealthy, because no heartbeat has come since `last_beat_ms`. If one
     /// has come in the meantime, returns `false` and notes nothing. Only the thread that changes the registry calls
     /// this method.
-    pub fn decide_fading(&self, last_beat_ms: u64) -> bool {
+    pub(crate) fn decide_fading(&self, last_beat_ms: u64) -> bool {
         self.decide(last_beat_ms, FADING)
     }
 
     /// Notes that the instance is about to be removed, because no heartbeat has come since `last_beat_ms`. From now on,
     /// the instance accepts no heartbeats. If one has come in the meantime, returns `false` and notes nothing. Only the
     /// thread that changes the registry calls this method.
-    pub fn decide_removal(&self, last_beat_ms: u64) -> bool {
+    pub(crate) fn decide_removal(&self, last_beat_ms: u64) -> bool {
         self.decide(last_beat_ms, REMOVING)
     }
 
@@ -393,13 +393,13 @@ impl Slot {
 
     /// When the node will next check whether the heartbeats of this instance have stopped, in ms on the clock for
     /// heartbeats (`AwakeClock`). The result is `u64::MAX` if no check is planned.
-    pub fn armed_ms(&self) -> u64 {
+    pub(crate) fn armed_ms(&self) -> u64 {
         self.armed_ms.load(Ordering::Relaxed)
     }
 
     /// Sets when the node will next check whether the heartbeats of this instance have stopped, in ms on the clock for
     /// heartbeats (`AwakeClock`). Only the module `health` calls this method.
-    pub fn arm(&self, deadline_ms: u64) {
+    pub(crate) fn arm(&self, deadline_ms: u64) {
         self.armed_ms.store(deadline_ms, Ordering::Relaxed);
     }
 }

@@ -14,16 +14,16 @@ use crate::model::subscription::{Subscription, SubscriptionKey};
 
 /// The stored subscriptions of all services. The module `push` limits their number.
 #[derive(Default)]
-pub struct Subscriptions(RwLock<HashMap<SubscriptionKey, Arc<Subscription>, foldhash::fast::RandomState>>);
+pub(crate) struct Subscriptions(RwLock<HashMap<SubscriptionKey, Arc<Subscription>, foldhash::fast::RandomState>>);
 
 impl Subscriptions {
     /// The number of stored subscriptions.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.0.read().len()
     }
 
     /// All stored subscriptions, in no particular order.
-    pub fn all(&self) -> Vec<(SubscriptionKey, Arc<Subscription>)> {
+    pub(crate) fn all(&self) -> Vec<(SubscriptionKey, Arc<Subscription>)> {
         self.0.read().iter().map(|(key, one)| (key.clone(), one.clone())).collect()
     }
 

@@ -92,17 +92,17 @@ impl Unlisted {
     }
 
     /// Whether this node remembers removed and expired instances, which it does as a member of a cluster.
-    pub fn is_kept(&self) -> bool {
+    pub(crate) fn is_kept(&self) -> bool {
         self.is_kept.load(Ordering::Relaxed)
     }
 
     /// Number of removed and expired instances that are remembered.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.state.read().queues.iter().map(Queue::len).sum()
     }
 
     /// Whether no removed or expired instance is remembered.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
@@ -112,12 +112,12 @@ impl Unlisted {
     }
 
     /// The keys of all services that have lost an instance, because it was removed or because it expired.
-    pub fn services(&self) -> Vec<ServiceKey> {
+    pub(crate) fn services(&self) -> Vec<ServiceKey> {
         self.state.read().services.keys().cloned().collect()
     }
 
     /// The instances of a service that were removed or that expired.
-    pub fn of(&self, service: &ServiceKey) -> Vec<(InstanceKey, Arc<Instance>)> {
+    pub(crate) fn of(&self, service: &ServiceKey) -> Vec<(InstanceKey, Arc<Instance>)> {
         let state = self.state.read();
         state.of(service).map(|(key, record)| (key.clone(), record.instance.clone())).collect()
     }
@@ -137,7 +137,7 @@ impl Unlisted {
     /// Returns up to `max` removed or expired instances that can be forgotten at `now_ms`, because they are old or take
     /// too much memory. Each comes with its version. So the caller can check later that the instance hasn't changed in
     /// the meantime.
-    pub fn overdue(&self, now_ms: u64, max: usize) -> Vec<(InstanceKey, Version)> {
+    pub(crate) fn overdue(&self, now_ms: u64, max: usize) -> Vec<(InstanceKey, Version)> {
         let state = self.state.read();
         let mut bytes = state.bytes;
         let mut overdue = Vec::new();

@@ -14,7 +14,7 @@ const SINCE_2: &str = "nacos.ai. nacos.config.push. nacos.console. nacos.core.ap
 
 impl Config {
     /// Returns advice if the properties were written for Nacos 2 or 3, and `nacre.v1.like` is not set.
-    pub fn advice(&self) -> Option<String> {
+    pub(crate) fn advice(&self) -> Option<String> {
         let used = self.settings.iter().filter(|setting| !matches!(setting.source, Source::Default));
         let mut names = used.map(|setting| setting.name).chain(self.unused.iter().map(String::as_str));
         let sign = names.find(|name| begins_with_any(name, SINCE_2))?;

@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::model::account::KEY_FILE;
 
 /// Name of the property that contains the key for signing login tokens.
-pub const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
+pub(crate) const TOKEN_KEY: &str = "nacos.core.auth.default.token.secret.key";
 pub(super) const TTL_KEY: &str = "nacos.core.auth.default.token.expire.seconds";
 pub(crate) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
 pub(crate) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
@@ -107,10 +107,10 @@ pub struct AuthSettings {
     /// The HTTP header and its value by which the nodes of a cluster recognize each other.
     pub identity: Option<(String, Secret<String>)>,
     /// Whether the node checks that messages of other nodes really come from members of the cluster.
-    pub check_peers: bool,
+    pub(crate) check_peers: bool,
     /// Password of the first user. The node creates this user when it first starts with authentication. `None` for a
     /// random password.
-    pub admin_password: Option<Secret<String>>,
+    pub(crate) admin_password: Option<Secret<String>>,
 }
 
 impl AuthSettings {

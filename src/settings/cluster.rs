@@ -11,7 +11,7 @@ use super::value::{self, boolean, one_of, whole};
 use crate::error::Result;
 
 /// The property that lists the members of the cluster.
-pub const MEMBERS_KEY: &str = "nacos.member.list";
+pub(crate) const MEMBERS_KEY: &str = "nacos.member.list";
 
 settings! {
     /// How the members of the cluster send their data to each other, and when a member counts as down (`spec/distro.md`
@@ -51,7 +51,7 @@ settings! {
         pub port: u16 = key("address.server.port", "8080"), whole(1, u16::MAX.into());
         /// Path and query of the URL for the list of members. The default is `/serverlist` below the context path, such
         /// as `/nacos/serverlist`.
-        pub target: String = key("address.server.url", ""), value::target;
+        pub(crate) target: String = key("address.server.url", ""), value::target;
         /// How many times a starting node asks for the list of members before it gives up.
         pub attempts: u64 = key("nacos.core.address-server.retry", "5"), whole(1, 1_000);
     }
@@ -59,14 +59,14 @@ settings! {
 
 impl AddressServer {
     /// Returns the host and the port in the form `host:port`.
-    pub fn address(&self) -> String {
+    pub(crate) fn address(&self) -> String {
         Member { host: self.host.clone(), port: self.port }.to_string()
     }
 }
 
 /// Where a running node looks for changes of the list of members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lookup {
+pub(crate) enum Lookup {
     /// The file `conf/cluster.conf`.
     File,
     /// An HTTP server that answers with the list of members, see [`AddressServer`].
@@ -77,7 +77,7 @@ impl Lookup {
     const WORDS: &'static [(&'static str, Self)] = &[("file", Self::File), ("address-server", Self::AddressServer)];
 
     /// Parses `file` or `address-server`, the names of the variants in the configuration.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         one_of(Self::WORDS)(text).ok()
     }
 }
@@ -93,7 +93,7 @@ fn lookup(text: &str) -> Result<Option<Lookup>, String> {
 
 /// Where the list of cluster members was found when the configuration was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NamedBy {
+pub(crate) enum NamedBy {
     /// The node runs alone, because `nacos.standalone` is true.
     Nobody,
     /// The list is the value of the flag `--member` or of the property `nacos.member.list`.
@@ -110,7 +110,7 @@ impl NamedBy {
     ///
     /// If the property `nacos.member.list` names the members, the node watches the file `conf/cluster.conf`. As soon as
     /// this file names members, the node uses the file and ignores the property.
-    pub fn lookup(&self) -> Option<Lookup> {
+    pub(crate) fn lookup(&self) -> Option<Lookup> {
         match self {
             Self::Nobody | Self::Property(Source::Flag(_)) => None,
             Self::Property(_) | Self::File => Some(Lookup::File),

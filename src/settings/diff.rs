@@ -8,7 +8,7 @@ use super::{Config, Key, MEMBERS_KEY, Member, NamedBy};
 /// The names of the properties whose values differ between two configurations: the one in use and the one that was read
 /// now.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Diff {
+pub(crate) struct Diff {
     /// Properties whose new value can take effect at once.
     pub live: Vec<&'static str>,
     /// Properties whose new value takes effect at the next start.
@@ -17,7 +17,7 @@ pub struct Diff {
 
 impl Diff {
     /// Returns whether no property has changed.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.live.is_empty() && self.at_start.is_empty()
     }
 }
@@ -27,7 +27,7 @@ impl Diff {
 /// The property `nacos.member.list` is an exception. Here the members themselves are compared, because they can also
 /// come from the flag `--member` or the file `conf/cluster.conf`. Members that come from an address server (an HTTP
 /// server with the list) are not compared, because they are not part of the configuration.
-pub fn diff(before: &Config, after: &Config) -> Diff {
+pub(crate) fn diff(before: &Config, after: &Config) -> Diff {
     let mut diff = Diff::default();
     let members = |config: &Config| config.members.iter().map(Member::to_string).collect::<BTreeSet<_>>();
     // Both lists contain all properties in the same order, so the properties can be compared in pairs.

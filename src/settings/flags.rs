@@ -5,7 +5,7 @@ mod start;
 use std::path::PathBuf;
 
 pub(crate) use start::dialect;
-pub use start::{PreloadFlags, StartFlags};
+pub(crate) use start::{PreloadFlags, StartFlags};
 
 /// Flags of `nacre serve`. Most of them set a property of the configuration. Their values are kept as text, and
 /// [`Config::load`](super::Config::load) checks them in the same way as values from the configuration file. So a wrong

@@ -99,16 +99,16 @@ settings! {
         /// How safely a change must be stored before the client gets a success.
         pub durability: Durability = key("nacre.store.durability", "synced"), one_of(Durability::WORDS);
         /// Interval in ms at which the store writes to the disk, if the durability is [`Durability::Interval`].
-        pub interval_ms: u64 = key("nacre.store.interval-ms", "100"), whole(1, 60_000);
+        pub(crate) interval_ms: u64 = key("nacre.store.interval-ms", "100"), whole(1, 60_000);
         /// What happens to changes while nothing can be written to disk.
-        pub on_failure: OnFailure = key("nacre.store.on-failure", "refuse"),
+        pub(crate) on_failure: OnFailure = key("nacre.store.on-failure", "refuse"),
             one_of(&[("refuse", OnFailure::Refuse), ("memory", OnFailure::Memory)]);
         /// Compaction rewrites the log of the store without outdated rows. A log with fewer bytes than this isn't
         /// compacted, unless it consists of too many files.
         pub compact_min_bytes: u64 = key("nacre.store.compact-min-bytes", "32MB"), size("0", "1024GB");
         /// Compaction rewrites the log of the store without outdated rows. It happens when the log has more than this
         /// many bytes for each byte of current rows.
-        pub compact_factor: u64 = key("nacre.store.compact-factor", "4"), whole(2, 1_000);
+        pub(crate) compact_factor: u64 = key("nacre.store.compact-factor", "4"), whole(2, 1_000);
     }
 }
 
@@ -117,9 +117,9 @@ settings! {
     pub struct RestoreSettings {
         /// Longest downtime in ms after which restored instances are healthy at first. After a longer downtime, they
         /// are left out of the lists of clients until their first heartbeat.
-        pub max_downtime_ms: u64 = key("nacre.restore.max-downtime-ms", "300000"), whole(0, MAX_MS);
+        pub(crate) max_downtime_ms: u64 = key("nacre.restore.max-downtime-ms", "300000"), whole(0, MAX_MS);
         /// Longest time in ms that a starting node waits for another member to send its data.
-        pub peer_wait_ms: u64 = key("nacre.restore.peer-wait-ms", "1000"), whole(0, 600_000);
+        pub(crate) peer_wait_ms: u64 = key("nacre.restore.peer-wait-ms", "1000"), whole(0, 600_000);
     }
 }
 
@@ -128,14 +128,14 @@ settings! {
     /// (`spec/health.md` 1.2 and 4).
     pub struct NamingSettings {
         /// Whether instances that send no more heartbeats are removed. Otherwise they only become unhealthy.
-        pub expire_instance: bool = key("nacos.naming.expireInstance", "true"), boolean;
+        pub(crate) expire_instance: bool = key("nacos.naming.expireInstance", "true"), boolean;
         /// Whether empty services are removed.
-        pub empty_service_clean: bool = key("nacos.naming.empty-service.auto-clean", "true"), boolean;
+        pub(crate) empty_service_clean: bool = key("nacos.naming.empty-service.auto-clean", "true"), boolean;
         /// Time in ms from the start of the node to the first search for empty services.
-        pub clean_initial_delay_ms: u64 =
+        pub(crate) clean_initial_delay_ms: u64 =
             key("nacos.naming.empty-service.clean.initial-delay-ms", "50000"), whole(0, MAX_MS);
         /// Time between two searches for empty services, in ms.
-        pub clean_period_ms: u64 = key("nacos.naming.empty-service.clean.period-time-ms", "30000"), whole(10, MAX_MS);
+        pub(crate) clean_period_ms: u64 = key("nacos.naming.empty-service.clean.period-time-ms", "30000"), whole(10, MAX_MS);
     }
 }
 
@@ -144,26 +144,26 @@ settings! {
     pub struct HttpLimits {
         /// Maximum size of a request line with its headers, in bytes. Clients send up to 20 kB of metadata in the
         /// query, so a limit below 32 KiB is not allowed.
-        pub max_header_bytes: usize = live("server.max-http-header-size", "128KB"), size("32KB", "16MB");
+        pub(crate) max_header_bytes: usize = live("server.max-http-header-size", "128KB"), size("32KB", "16MB");
         /// Maximum size of the body of a client's request, in bytes.
-        pub max_body_bytes: usize = live("nacre.http.max-body-bytes", "8MB"), size("64KB", "1GB");
+        pub(crate) max_body_bytes: usize = live("nacre.http.max-body-bytes", "8MB"), size("64KB", "1GB");
         /// Maximum size of the body of a request from another member of the cluster, in bytes. The limit also holds
         /// after decompression. It is larger than the limit for clients, because Nacos servers send the lists of up to
         /// 1,000 services in one body.
-        pub max_peer_body_bytes: usize = live("nacre.cluster.max-body-bytes", "64MB"), size("8MB", "128MB");
+        pub(crate) max_peer_body_bytes: usize = live("nacre.cluster.max-body-bytes", "64MB"), size("8MB", "128MB");
         /// Maximum time in ms until the request line and all headers of a request have arrived.
-        pub head_timeout_ms: u64 = live("nacre.http.head-timeout-ms", "10000"), whole(100, 3_600_000);
+        pub(crate) head_timeout_ms: u64 = live("nacre.http.head-timeout-ms", "10000"), whole(100, 3_600_000);
         /// Maximum time in ms until the body of a request has arrived.
-        pub body_timeout_ms: u64 = live("nacre.http.body-timeout-ms", "30000"), whole(100, 3_600_000);
+        pub(crate) body_timeout_ms: u64 = live("nacre.http.body-timeout-ms", "30000"), whole(100, 3_600_000);
         /// An idle connection is closed after this time, in ms.
-        pub idle_timeout_ms: u64 = live("nacre.http.idle-timeout-ms", "75000"), whole(100, 3_600_000);
+        pub(crate) idle_timeout_ms: u64 = live("nacre.http.idle-timeout-ms", "75000"), whole(100, 3_600_000);
         /// Maximum time in ms that a stopping node waits for requests in progress.
-        pub drain_ms: u64 = live("nacre.shutdown.drain-ms", "5000"), whole(0, 600_000);
+        pub(crate) drain_ms: u64 = live("nacre.shutdown.drain-ms", "5000"), whole(0, 600_000);
         /// Largest number of open connections.
-        pub max_connections: usize = key("server.tomcat.max-connections", "8192"), whole(1, 1_000_000);
+        pub(crate) max_connections: usize = key("server.tomcat.max-connections", "8192"), whole(1, 1_000_000);
         /// Websites whose pages may call the API from a browser, such as `https://console.example:8443`, or `*` for
         /// all.
-        pub cors_allow_origins: Vec<String> = live("nacre.cors.allow-origins", ""), value::origins;
+        pub(crate) cors_allow_origins: Vec<String> = live("nacre.cors.allow-origins", ""), value::origins;
     }
 }
 
@@ -172,10 +172,10 @@ settings! {
     #[derive(Copy)]
     pub struct RaftSettings {
         /// If the other members haven't heard from the leader for this time in ms, they elect a new one.
-        pub election_timeout_ms: u64 =
+        pub(crate) election_timeout_ms: u64 =
             key("nacos.core.protocol.raft.data.election_timeout_ms", "1000"), whole(200, 60_000);
         /// Time in seconds between two snapshots of the data that Raft replicates.
-        pub snapshot_interval_s: u64 =
+        pub(crate) snapshot_interval_s: u64 =
             key("nacos.core.protocol.raft.data.snapshot_interval_secs", "1800"), whole(1, 604_800);
     }
 }
@@ -184,7 +184,7 @@ settings! {
     /// Limits for changes that wait to be written to disk.
     pub struct CommitLimits {
         /// Largest number of changes that wait to be written to disk. Further changes are refused.
-        pub queue_len: usize = key("nacre.commit.queue-len", "16384"), whole(1, 1 << 20);
+        pub(crate) queue_len: usize = key("nacre.commit.queue-len", "16384"), whole(1, 1 << 20);
         /// Largest number of rows that are written to disk together.
         pub batch_rows: usize = key("nacre.commit.batch-rows", "4096"), whole(1, 1 << 16);
     }

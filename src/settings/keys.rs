@@ -35,9 +35,9 @@ pub struct Key {
     pub default: &'static str,
     /// Whether the property can change without a restart. The node reads its configuration again when it gets the
     /// signal SIGHUP.
-    pub is_live: bool,
+    pub(crate) is_live: bool,
     /// Whether the value must not appear in messages or in the output of `--check-config`.
-    pub is_secret: bool,
+    pub(crate) is_secret: bool,
 }
 
 /// Declares a property that can only change with a restart of the node.

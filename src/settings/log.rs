@@ -17,7 +17,7 @@ const MAX_DAYS: u32 = 3650;
 
 /// How a log line looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogFormat {
+pub(crate) enum LogFormat {
     /// Text for people.
     Text,
     /// One JSON object per line.
@@ -46,9 +46,9 @@ settings! {
 pub struct LogSettings {
     /// The filter that decides which lines are logged. It has the format of the variable `RUST_LOG`, for example
     /// `info,nacre::store=debug`.
-    pub filter: String,
+    pub(crate) filter: String,
     /// The format of log lines, both on standard error and in files.
-    pub format: LogFormat,
+    pub(crate) format: LogFormat,
     /// The log files; `None` to log to standard error only.
     pub files: Option<LogFileSettings>,
 }
@@ -59,7 +59,7 @@ pub struct LogFileSettings {
     /// Absolute path of the folder. It is created with the first log file.
     pub dir: PathBuf,
     /// Limits for each log except the access log.
-    pub limits: LogLimits,
+    pub(crate) limits: LogLimits,
     /// Limits for the access log, which has a line for each HTTP request. `None` to have no access log.
     pub access: Option<LogLimits>,
 }
@@ -70,9 +70,9 @@ pub struct LogLimits {
     /// Largest size of one file in bytes. When a file would become larger, the log continues in a new file.
     pub file_bytes: u64,
     /// Files older than this number of days are deleted; `None` to keep them.
-    pub days: Option<u32>,
+    pub(crate) days: Option<u32>,
     /// Largest total size of all files of one log, in bytes. The oldest files are deleted first.
-    pub total_bytes: u64,
+    pub(crate) total_bytes: u64,
 }
 
 impl LogSettings {
@@ -102,7 +102,7 @@ impl LogSettings {
     /// If `level` is `warn` or `info`, the Raft library `openraft` logs nothing. Otherwise it would repeat a warning
     /// for every message to a member that is down. nacre itself reports such a member once. The same goes for
     /// `ldap3`, and for `rustls`, which would warn of every odd handshake.
-    pub fn filter(level: &str) -> String {
+    pub(crate) fn filter(level: &str) -> String {
         match level {
             "off" | "error" => level.to_owned(),
             "debug" | "trace" => format!("warn,nacre={level}"),

@@ -81,7 +81,7 @@ fn add(members: &mut Vec<Member>, member: Member) -> Result<(), String> {
 }
 
 /// Reads a file in the format of `cluster.conf`. Returns `None` when the file doesn't exist.
-pub fn read_file(path: &Path) -> Result<Option<Vec<Member>>> {
+pub(crate) fn read_file(path: &Path) -> Result<Option<Vec<Member>>> {
     let Some(bytes) = properties::read_file(path)? else { return Ok(None) };
     parse(&bytes).map(Some).map_err(|fault| Error::Setup(format!("{} {fault}", path.display())))
 }
@@ -91,7 +91,7 @@ pub fn read_file(path: &Path) -> Result<Option<Vec<Member>>> {
 ///
 /// If one member is invalid, the whole text is invalid, because a node must not work with half of the list. The error
 /// says on which line the invalid member is.
-pub fn parse(text: &[u8]) -> Result<Vec<Member>, String> {
+pub(crate) fn parse(text: &[u8]) -> Result<Vec<Member>, String> {
     // The comments in `cluster.conf` may have any encoding, so invalid UTF-8 must not be an error.
     let text = String::from_utf8_lossy(text).replace("\r\n", "\n");
     let mut members = Vec::new();

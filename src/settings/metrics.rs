@@ -16,16 +16,16 @@ settings! {
         /// Names of the pages that the node serves on the port for clients, such as `health`; `*` stands for all pages.
         pub include: Vec<String> = key("management.endpoints.web.exposure.include", "health"), names;
         /// Names of pages that are not served on the port for clients, even if they are in `include`.
-        pub exclude: Vec<String> = key("management.endpoints.web.exposure.exclude", ""), names;
+        pub(crate) exclude: Vec<String> = key("management.endpoints.web.exposure.exclude", ""), names;
         /// Address of a second port that only serves metrics. It consists of an IP address (`None` for all addresses)
         /// and a port number. Without this setting there is no such port.
-        pub bind: Option<(Option<IpAddr>, u16)> = key(BIND_KEY, ""), value::optional(value::bind_with_port);
+        pub(crate) bind: Option<(Option<IpAddr>, u16)> = key(BIND_KEY, ""), value::optional(value::bind_with_port);
     }
 }
 
 impl MetricsSettings {
     /// Returns whether the node serves the page `/actuator/NAME` on the port for clients.
-    pub fn exposes(&self, name: &str) -> bool {
+    pub(crate) fn exposes(&self, name: &str) -> bool {
         let has = |names: &[String]| names.iter().any(|one| one == "*" || one == name);
         has(&self.include) && !has(&self.exclude)
     }

@@ -15,7 +15,7 @@ pub(super) const TEMPLATE: &str = include_str!("../../conf/application.propertie
 ///
 /// # Errors
 /// [`Error::Setup`] when the file exists already. It is never replaced.
-pub fn write_template(
+pub(crate) fn write_template(
     home: Option<PathBuf>,
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<PathBuf> {

@@ -108,7 +108,7 @@ pub struct TlsSettings {
     /// The certificate of the node with its private key. `None` if clients can't use TLS.
     pub certificate: Option<Arc<CertifiedKey>>,
     /// Whether the node refuses connections without TLS.
-    pub is_required: bool,
+    pub(crate) is_required: bool,
 }
 
 impl PartialEq for TlsSettings {

@@ -43,7 +43,7 @@ fn format() -> impl Options {
 ///
 /// # Errors
 /// [`Error::Limit`] with the size of the row.
-pub fn check_size(row: &Row) -> Result<()> {
+pub(crate) fn check_size(row: &Row) -> Result<()> {
     let bytes = format().serialized_size(row).unwrap_or(u64::MAX);
     let bytes = match row {
         Row::Instance(_, Some(instance)) => bytes - format().serialized_size(&instance.version).unwrap_or_default(),
@@ -254,7 +254,7 @@ pub fn unpack(bytes: &[u8]) -> Result<Vec<Row>> {
 ///
 /// # Errors
 /// [`Error::Storage`] when the value can't be represented in this format.
-pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
     format().serialize(value).map_err(|error| Error::Storage(format!("a value can't be encoded: {error}")))
 }
 
@@ -262,7 +262,7 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
 ///
 /// # Errors
 /// [`Error::Storage`] when the bytes don't represent such a value.
-pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T> {
     let decoded = format().with_limit(limit as u64).deserialize(bytes);
     decoded.map_err(|_| Error::Storage("the bytes can't be decoded".to_owned()))
 }

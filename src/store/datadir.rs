@@ -219,7 +219,7 @@ pub(super) fn free_name(dir: &Path, name: &str) -> PathBuf {
 /// Writes a file in such a way that a crash leaves either the old or the new content, but never a mixture. `write`
 /// fills a temporary file, which is synced and then renamed to `path`. Only the current user can read the new file.
 /// This fails in the folder of an open store if another store has taken its place.
-pub fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<T>) -> io::Result<T> {
+pub(crate) fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::Result<T>) -> io::Result<T> {
     fence::check(path)?;
     let mut new: OsString = path.as_os_str().to_owned();
     new.push(DRAFT.with("").as_str());

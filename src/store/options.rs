@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use crate::model::Durability;
 
 /// Default of [`Options::interval_ms`].
-pub const INTERVAL_MS: u64 = 100;
+pub(crate) const INTERVAL_MS: u64 = 100;
 /// Default of [`Options::compact_min_bytes`].
 pub const COMPACT_MIN_BYTES: u64 = 32 * 1024 * 1024;
 /// Default of [`Options::compact_factor`]. The log is rewritten when it is more than 4 times as large as the valid rows
 /// in it.
-pub const COMPACT_FACTOR: u64 = 4;
+pub(crate) const COMPACT_FACTOR: u64 = 4;
 
 /// The settings of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -38,11 +38,11 @@ const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_BYTES: usize = 1 << 30;
 
 /// Bytes that several values share without copying them.
-pub type Shared = Arc<[u8]>;
+pub(crate) type Shared = Arc<[u8]>;
 
 /// What one member of a Raft group has stored: its log entries, and a few records such as its vote.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Content {
+pub(crate) struct Content {
     /// Raft log entries by index. There are no gaps between the indexes.
     pub entries: BTreeMap<u64, Shared>,
     /// Small values that Raft stores besides the log entries, such as this member's vote. The key is the name of the
@@ -53,7 +53,7 @@ pub struct Content {
 /// Changes to the stored Raft data of this node. They are written as one batch, so either all of them become durable or
 /// none.
 #[derive(Debug, Clone, Default)]
-pub struct RaftLogUpdate {
+pub(crate) struct RaftLogUpdate {
     /// The range of log entries to remove: the first index, and the index after the last one. `(4, 9)` removes the
     /// entries 4 to 8. This happens before the entries in `put` are inserted.
     pub remove: Option<(u64, u64)>,
@@ -69,7 +69,7 @@ type Stored = (Option<(u64, u64)>, Vec<(u64, Shared)>, Vec<(String, Shared)>);
 
 /// A snapshot of the data that a Raft group shares, taken after a certain log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     /// Metadata of the snapshot in openraft's format, such as the index of the last log entry in the snapshot.
     pub head: Vec<u8>,
     /// The data in the snapshot, in encoded form.
@@ -78,7 +78,7 @@ pub struct Snapshot {
 
 /// An open Raft log, which stores the entries and votes of this node. Its methods wait for the disk.
 #[derive(Debug)]
-pub struct RaftLog {
+pub(crate) struct RaftLog {
     content: Content,
     snapshots: SnapshotStore,
     disk: Option<Disk>,
@@ -118,7 +118,7 @@ impl RaftLog {
     /// # Errors
     /// [`Error::Setup`] when the folder can't be used or another version of nacre wrote the Raft log. The files are left
     /// unchanged.
-    pub fn open(dir: &Path, durability: Durability, wall_now_ms: u64) -> Result<Self> {
+    pub(crate) fn open(dir: &Path, durability: Durability, wall_now_ms: u64) -> Result<Self> {
         if durability == Durability::Off {
             return Ok(Self {
                 content: Content::default(),
@@ -149,7 +149,7 @@ impl RaftLog {
     }
 
     /// Returns the stored Raft log entries and other Raft values, such as this member's vote.
-    pub fn content(&self) -> &Content {
+    pub(crate) fn content(&self) -> &Content {
         &self.content
     }
 
@@ -199,12 +199,12 @@ impl RaftLog {
     }
 
     /// Whether the Raft data of this node are stored on disk and not only in memory.
-    pub fn is_on_disk(&self) -> bool {
+    pub(crate) fn is_on_disk(&self) -> bool {
         self.disk.is_some()
     }
 
     /// Whether a write has failed and [`rewrite`](Self::rewrite) hasn't succeeded since.
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| !disk.log.is_writable())
     }
 
@@ -221,7 +221,7 @@ impl RaftLog {
     }
 
     /// Stores `snapshot` durably and replaces the previous one. If this fails, the previous snapshot remains.
-    pub fn save_snapshot(&mut self, snapshot: Snapshot) -> Result<(), StoreError> {
+    pub(crate) fn save_snapshot(&mut self, snapshot: Snapshot) -> Result<(), StoreError> {
         let saved = self.snapshots.save(&snapshot.head, |sink| sink(&snapshot.body));
         saved.map(drop).map_err(|error| StoreError::because(format_args!("{SNAPSHOT} can't be written"), &error))
     }
@@ -234,7 +234,7 @@ impl RaftLog {
 
 /// Returns an unused path beside the folder `dir`. Its name consists of the folder's name, the reason `why` and the
 /// current time, for example `raft.damaged-20260921T141320Z`.
-pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
+pub(crate) fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     free_name(dir.parent().unwrap_or(Path::new("")), &format!("{name}.{why}-{}", utc(wall_now_ms)))
 }
@@ -244,7 +244,7 @@ pub fn name_beside(dir: &Path, why: &str, wall_now_ms: u64) -> PathBuf {
 ///
 /// # Errors
 /// [`Error::Setup`] when the folder can't be renamed.
-pub fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<PathBuf>> {
+pub(crate) fn move_aside(dir: &Path, why: &str, wall_now_ms: u64) -> Result<Option<PathBuf>> {
     let aside = name_beside(dir, why, wall_now_ms);
     match DataDir::at(dir).move_to(&aside) {
         Ok(()) => Ok(Some(aside)),

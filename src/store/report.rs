@@ -13,7 +13,7 @@ pub struct Progress {
     pub rows: u64,
     /// Number of rows that the node held before it stopped; `None` when unknown. `rows` can become larger than this
     /// number, because outdated rows are read too.
-    pub expected_rows: Option<u64>,
+    pub(crate) expected_rows: Option<u64>,
 }
 
 /// Counters of a running store, which any thread may read at any time.
@@ -24,17 +24,17 @@ pub struct StoreStats {
     /// Size of all log files in bytes, updated once a second.
     pub file_bytes: AtomicU64,
     /// Number of rows in each batch that was written, including rows that record a removal.
-    pub batches: Histogram,
+    pub(crate) batches: Histogram,
     /// Microseconds that each batch took to reach the disk, including sled's flush and fdatasync.
-    pub syncs: Histogram,
+    pub(crate) syncs: Histogram,
     /// Number of failed writes and syncs.
-    pub failures: AtomicU64,
+    pub(crate) failures: AtomicU64,
     /// Number of rows that took effect in memory although the disk couldn't be written.
-    pub unstored_rows: AtomicU64,
+    pub(crate) unstored_rows: AtomicU64,
     /// How often the log has been rewritten without its outdated rows.
     pub compactions: AtomicU64,
     /// How often the store accepted writes again after a failure.
-    pub rebuilds: AtomicU64,
+    pub(crate) rebuilds: AtomicU64,
 }
 
 impl Default for StoreStats {

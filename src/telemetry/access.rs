@@ -56,7 +56,7 @@ pub(super) fn install(queue: NonBlocking) {
 
 /// A request that has been answered, with everything that its log line shows.
 #[derive(Debug, Clone, Copy)]
-pub struct Request<'a> {
+pub(crate) struct Request<'a> {
     /// Address of the client.
     pub peer: IpAddr,
     /// HTTP method, such as `GET`.
@@ -76,12 +76,12 @@ pub struct Request<'a> {
 }
 
 /// Returns whether the access log is on.
-pub fn is_on() -> bool {
+pub(crate) fn is_on() -> bool {
     QUEUE.get().is_some()
 }
 
 /// Logs a request that arrived at `begun` and has just been answered.
-pub fn log(request: &Request<'_>, begun: Instant) {
+pub(crate) fn log(request: &Request<'_>, begun: Instant) {
     thread_local! {
         static BUFFER: RefCell<(Vec<u8>, LineStart)> = RefCell::default();
     }
@@ -99,7 +99,7 @@ pub fn log(request: &Request<'_>, begun: Instant) {
 
 /// Returns the path and query of a request in a form that is safe to log: without secrets, escaped and of limited
 /// length.
-pub fn shown(target: &str) -> String {
+pub(crate) fn shown(target: &str) -> String {
     let mut line = Vec::new();
     write_target(target, &mut line);
     String::from_utf8_lossy(&line).into_owned()

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 /// Call [`since_midnight`](Self::since_midnight) regularly. Events between the last call of a day and midnight count
 /// for the next day.
 #[derive(Debug, Default)]
-pub struct Daily(Mutex<Today>);
+pub(crate) struct Daily(Mutex<Today>);
 
 #[derive(Debug, Default)]
 struct Today {
@@ -28,7 +28,7 @@ struct Today {
 
 impl Daily {
     /// Returns how many events happened today. `total` is the number of events since the start of the node.
-    pub fn since_midnight(&self, total: u64) -> u64 {
+    pub(crate) fn since_midnight(&self, total: u64) -> u64 {
         self.on(Zoned::now().date(), total)
     }
 

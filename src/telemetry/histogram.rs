@@ -4,16 +4,16 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Bucket bounds for durations, such as the time to write to a disk. They are in microseconds and go from 50 µs to 5 s.
-pub const TIMES_US: &[u64] = &[
+pub(crate) const TIMES_US: &[u64] = &[
     50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 200_000, 500_000, 1_000_000, 2_000_000,
     5_000_000,
 ];
 /// Bucket bounds for batch sizes, that is for the number of changes that are written or processed together.
-pub const SIZES: &[u64] = &[1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096];
+pub(crate) const SIZES: &[u64] = &[1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096];
 
 /// A histogram: it counts values in buckets. Adding a value costs two relaxed atomic additions.
 #[derive(Debug)]
-pub struct Histogram {
+pub(crate) struct Histogram {
     bounds: &'static [u64],
     /// One count for each bucket. The last bucket holds the values above all bounds.
     counts: Box<[AtomicU64]>,
@@ -23,12 +23,12 @@ pub struct Histogram {
 impl Histogram {
     /// Creates an empty histogram. `bounds` are the upper bounds of the buckets in rising order; a value that equals a
     /// bound belongs to its bucket.
-    pub fn new(bounds: &'static [u64]) -> Self {
+    pub(crate) fn new(bounds: &'static [u64]) -> Self {
         Self { bounds, counts: (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect(), sum: AtomicU64::new(0) }
     }
 
     /// Adds a value.
-    pub fn note(&self, value: u64) {
+    pub(crate) fn note(&self, value: u64) {
         let bucket = self.bounds.partition_point(|bound| *bound < value);
         if let Some(count) = self.counts.get(bucket) {
             count.fetch_add(1, Ordering::Relaxed);
@@ -37,7 +37,7 @@ impl Histogram {
     }
 
     /// Returns a copy of the counts. A value that another thread is adding at this moment may be missing in the sum.
-    pub fn spread(&self) -> Spread {
+    pub(crate) fn spread(&self) -> Spread {
         let counts = self.counts.iter().map(|count| count.load(Ordering::Relaxed)).collect();
         Spread { bounds: self.bounds, counts, sum: self.sum.load(Ordering::Relaxed) }
     }
@@ -45,7 +45,7 @@ impl Histogram {
 
 /// The counts of a [`Histogram`] at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Spread {
+pub(crate) struct Spread {
     /// Upper bounds of the buckets.
     pub bounds: &'static [u64],
     /// Number of values in each bucket. The last bucket has no bound and holds the values above all bounds.
@@ -56,12 +56,12 @@ pub struct Spread {
 
 impl Spread {
     /// Returns the number of values.
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
 
     /// Returns the values that were added after `earlier`, an earlier copy of the same histogram.
-    pub fn since(&self, earlier: &Spread) -> Spread {
+    pub(crate) fn since(&self, earlier: &Spread) -> Spread {
         let counts = self.counts.iter().zip(&earlier.counts).map(|(now, then)| now.saturating_sub(*then));
         Spread { bounds: self.bounds, counts: counts.collect(), sum: self.sum.saturating_sub(earlier.sum) }
     }
@@ -69,7 +69,7 @@ impl Spread {
     /// Estimates a quantile. For example, a `share` of 0.99 returns the value that 99% of all values do not exceed.
     /// Assumes that the values of a bucket are spread evenly. A value above all bounds counts as the highest bound.
     /// Returns `None` for an empty histogram.
-    pub fn quantile(&self, share: f64) -> Option<f64> {
+    pub(crate) fn quantile(&self, share: f64) -> Option<f64> {
         let wanted = self.count() as f64 * share;
         let (mut seen, mut lower) = (0.0, 0.0);
         for (count, upper) in self.counts.iter().zip(self.bounds) {

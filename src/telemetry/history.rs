@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use super::histogram::Spread;
 
 /// Time between two samples.
-pub const EVERY: Duration = Duration::from_secs(2);
+pub(crate) const EVERY: Duration = Duration::from_secs(2);
 /// Number of samples that are kept. An hour has 1,800 intervals of 2 s, and one more sample marks its beginning.
 const KEPT: usize = 1_801;
 
@@ -23,7 +23,7 @@ const RATE_MS: u64 = 10_000;
 
 /// The counters of a node at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sample {
+pub(crate) struct Sample {
     /// Time of the sample in ms on the [`AwakeClock`](crate::model::clock::AwakeClock). This clock stands still while
     /// the process is suspended, for example by SIGSTOP.
     pub at_ms: u64,
@@ -57,7 +57,7 @@ pub(crate) struct RequestSample {
 
 /// The time that a chart covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Span {
+pub(crate) enum Span {
     /// The last 5 minutes.
     Minutes,
     /// The last hour.
@@ -66,7 +66,7 @@ pub enum Span {
 
 impl Span {
     /// Returns the length of the time span in ms.
-    pub fn ms(self) -> u64 {
+    pub(crate) fn ms(self) -> u64 {
         match self {
             Span::Minutes => 5 * 60_000,
             Span::Hour => 60 * 60_000,
@@ -76,7 +76,7 @@ impl Span {
 
 /// A point of a chart.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Point {
+pub(crate) struct Point {
     /// Time of the point in ms, on the same clock as [`Sample::at_ms`].
     pub at_ms: u64,
     /// The value that the chart shows for the time `at_ms`.
@@ -85,7 +85,7 @@ pub struct Point {
 
 /// The samples of the last hour.
 #[derive(Debug, Default)]
-pub struct History {
+pub(crate) struct History {
     node: Series<Sample>,
     pub(crate) grpc: Series<RequestSample>,
     /// The number of open connections for gRPC.
@@ -94,12 +94,12 @@ pub struct History {
 
 impl History {
     /// Adds a sample. Must be called every 2 s ([`EVERY`]).
-    pub fn add(&self, sample: Sample) {
+    pub(crate) fn add(&self, sample: Sample) {
         self.node.add(sample);
     }
 
     /// Returns the samples for a chart of `span`, oldest first. The newest sample is always included.
-    pub fn samples(&self, span: Span) -> Vec<Arc<Sample>> {
+    pub(crate) fn samples(&self, span: Span) -> Vec<Arc<Sample>> {
         self.node.samples(span)
     }
 }
@@ -140,12 +140,12 @@ fn growth(before: u64, after: u64) -> u64 {
 }
 
 /// Returns by how much `counter` has grown from the first to the last sample.
-pub fn total(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> u64 {
+pub(crate) fn total(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> u64 {
     samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| growth(counter(before), counter(after))).sum()
 }
 
 /// Returns how fast `counter` was growing at each sample, in events per second.
-pub fn rates(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> Vec<Point> {
+pub(crate) fn rates(samples: &[Arc<Sample>], counter: impl Fn(&Sample) -> u64) -> Vec<Point> {
     rates_of(samples, |sample| sample.at_ms, counter)
 }
 
@@ -164,7 +164,7 @@ pub(crate) fn rates_of<S>(samples: &[Arc<S>], at_ms: fn(&S) -> u64, counter: imp
 /// Returns how long disk syncs took, in microseconds. There is one point for each pair of consecutive samples. Its
 /// value is a quantile: with a `share` of 0.5, half of the syncs between the two samples were faster. Pairs without any
 /// sync have no point.
-pub fn sync_times(samples: &[Arc<Sample>], share: f64) -> Vec<Point> {
+pub(crate) fn sync_times(samples: &[Arc<Sample>], share: f64) -> Vec<Point> {
     let pairs = samples.iter().zip(samples.iter().skip(1));
     let points = pairs.filter_map(|(before, after)| {
         let value = after.syncs.since(&before.syncs).quantile(share)?;
@@ -175,7 +175,7 @@ pub fn sync_times(samples: &[Arc<Sample>], share: f64) -> Vec<Point> {
 
 /// Returns how long disk syncs took between the first and the last sample, in microseconds. The result is a quantile:
 /// with a `share` of 0.5, half of the syncs were faster.
-pub fn sync_time(samples: &[Arc<Sample>], share: f64) -> Option<f64> {
+pub(crate) fn sync_time(samples: &[Arc<Sample>], share: f64) -> Option<f64> {
     let (first, last) = (samples.first()?, samples.last()?);
     last.syncs.since(&first.syncs).quantile(share)
 }

@@ -6,7 +6,7 @@ use crate::os::process::proc_text;
 
 /// The load of the machine at one moment.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct HostLoad {
+pub(crate) struct HostLoad {
     /// Share of the processor time that was used since the last call of [`read`], 0 to 1; `None` at the first call.
     /// The value is 0 on a system without these figures.
     pub cpu: Option<f32>,
@@ -20,7 +20,7 @@ pub struct HostLoad {
 static CPU: CpuMeter = CpuMeter::new();
 
 /// Reads the current load of the machine.
-pub fn read() -> HostLoad {
+pub(crate) fn read() -> HostLoad {
     let memory = used_memory(&proc_text("meminfo"));
     HostLoad {
         cpu: CPU.shares().map(|shares| shares.machine as f32).or(memory.is_none().then_some(0.0)),
@@ -30,7 +30,7 @@ pub fn read() -> HostLoad {
 }
 
 /// Returns the load average over 1 minute; -1 if unknown.
-pub fn load_average() -> f64 {
+pub(crate) fn load_average() -> f64 {
     first_number(&proc_text("loadavg")).unwrap_or(-1.0)
 }
 

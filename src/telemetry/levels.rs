@@ -37,7 +37,7 @@ const LEVEL_NAMES: [&str; 7] = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"
 static LEVELS: OnceLock<Levels> = OnceLock::new();
 
 /// A logger whose level the API can change.
-pub struct Logger {
+pub(crate) struct Logger {
     /// Name in the API.
     pub name: &'static str,
     /// The modules whose log lines belong to this logger.
@@ -47,12 +47,12 @@ pub struct Logger {
 }
 
 /// Returns the loggers that the API path `ns/operator/log` shows and changes.
-pub fn naming() -> Vec<Logger> {
+pub(crate) fn naming() -> Vec<Logger> {
     loggers("naming")
 }
 
 /// Returns the loggers that the API path `core/ops/log` shows and changes.
-pub fn core() -> Vec<Logger> {
+pub(crate) fn core() -> Vec<Logger> {
     loggers("core")
 }
 
@@ -73,13 +73,13 @@ fn loggers(prefix: &str) -> Vec<Logger> {
 
 /// Sets the level of a logger whose name begins with `naming`, until the process ends. An unknown logger is ignored. An
 /// unknown level means `DEBUG`, as in Nacos.
-pub fn set_naming(logger: &str, level: &str) {
+pub(crate) fn set_naming(logger: &str, level: &str) {
     set(&naming(), logger, level);
 }
 
 /// Sets the level of a logger whose name begins with `core`, until the process ends. An unknown logger is ignored. An
 /// unknown level means `DEBUG`, as in Nacos.
-pub fn set_core(logger: &str, level: &str) {
+pub(crate) fn set_core(logger: &str, level: &str) {
     set(&core(), logger, level);
 }
 
@@ -112,7 +112,7 @@ fn parse_level(name: &str) -> LevelFilter {
 
 /// Replaces the log filter of the configuration, such as `info,nacre::store=debug`. Log levels that operators have set
 /// through the API stay in effect. If the new filter is invalid, nothing changes.
-pub fn set_filter(filter: &str) -> Result<()> {
+pub(crate) fn set_filter(filter: &str) -> Result<()> {
     LEVELS.get().map_or(Ok(()), |levels| levels.set_filter(filter))
 }
 

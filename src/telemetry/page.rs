@@ -15,14 +15,14 @@ use std::fmt::Write as _;
 use super::histogram::Spread;
 
 /// Names and values of the labels of a sample.
-pub type Labels<'a> = &'a [(&'a str, &'a str)];
+pub(crate) type Labels<'a> = &'a [(&'a str, &'a str)];
 
 /// All metrics of the node in the text format of Prometheus. A metric without any value is left out.
 #[derive(Debug, Default)]
-pub struct Page(String);
+pub(crate) struct Page(String);
 
 /// A metric in the text that Prometheus reads. The methods of this type append lines with values.
-pub struct Family<'a> {
+pub(crate) struct Family<'a> {
     page: &'a mut Page,
     name: &'a str,
     /// The lines `# HELP` and `# TYPE` of the metric. They are written together with its first value, and this text is
@@ -32,22 +32,22 @@ pub struct Family<'a> {
 
 impl Page {
     /// Begins a metric whose values can rise and fall, such as the number of instances.
-    pub fn gauge<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
+    pub(crate) fn gauge<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
         self.family(name, help, "gauge")
     }
 
     /// Begins a metric whose values only rise while the process lives, such as the number of requests.
-    pub fn counter<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
+    pub(crate) fn counter<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
         self.family(name, help, "counter")
     }
 
     /// Begins a metric that consists of a count and a sum. They are shown as `NAME_count` and `NAME_sum`.
-    pub fn summary<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
+    pub(crate) fn summary<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
         self.family(name, help, "summary")
     }
 
     /// Begins a metric that consists of histograms. They are shown as `NAME_bucket`, `NAME_count` and `NAME_sum`.
-    pub fn histogram<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
+    pub(crate) fn histogram<'a>(&'a mut self, name: &'a str, help: &str) -> Family<'a> {
         self.family(name, help, "histogram")
     }
 
@@ -57,31 +57,31 @@ impl Page {
     }
 
     /// Returns the text of the page.
-    pub fn text(self) -> String {
+    pub(crate) fn text(self) -> String {
         self.0
     }
 }
 
 impl Family<'_> {
     /// Appends a line with this value. Call this only on a metric from [`Page::gauge`] or [`Page::counter`].
-    pub fn put(&mut self, labels: Labels<'_>, value: f64) -> &mut Self {
+    pub(crate) fn put(&mut self, labels: Labels<'_>, value: f64) -> &mut Self {
         self.sample("", labels, value)
     }
 
     /// Appends a line with this whole number. Call this only on a metric from [`Page::gauge`] or [`Page::counter`].
-    pub fn count(&mut self, labels: Labels<'_>, value: u64) -> &mut Self {
+    pub(crate) fn count(&mut self, labels: Labels<'_>, value: u64) -> &mut Self {
         self.sample("", labels, value as f64)
     }
 
     /// Appends two lines, one with the sum and one with the count. Call this only on a metric from [`Page::summary`] or
     /// [`Page::histogram`].
-    pub fn sum(&mut self, labels: Labels<'_>, count: u64, sum: f64) -> &mut Self {
+    pub(crate) fn sum(&mut self, labels: Labels<'_>, count: u64, sum: f64) -> &mut Self {
         self.sample("_sum", labels, sum).sample("_count", labels, count as f64)
     }
 
     /// Appends the lines of a histogram. Call this only on a metric from [`Page::histogram`]. The bounds and the sum of
     /// `spread` are divided by `unit`. For example, a `unit` of 1,000,000 shows microseconds as seconds.
-    pub fn spread(&mut self, labels: Labels<'_>, spread: &Spread, unit: f64) -> &mut Self {
+    pub(crate) fn spread(&mut self, labels: Labels<'_>, spread: &Spread, unit: f64) -> &mut Self {
         let bounds = spread.bounds.iter().map(|bound| (*bound as f64 / unit).to_string());
         let mut below = 0;
         for (bound, count) in bounds.chain(["+Inf".to_owned()]).zip(&spread.counts) {

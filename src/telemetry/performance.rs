@@ -12,7 +12,7 @@ const EVERY: Duration = Duration::from_secs(300);
 
 /// The numbers that are logged every five minutes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Numbers {
+pub(crate) struct Numbers {
     /// Number of services in all namespaces.
     pub services: usize,
     /// Number of ephemeral and persistent instances.
@@ -26,7 +26,7 @@ pub struct Numbers {
 }
 
 /// Calls `read` every five minutes and logs the result, until the task is aborted.
-pub async fn run(read: impl Fn() -> Numbers) {
+pub(crate) async fn run(read: impl Fn() -> Numbers) {
     let mut ticks = interval_at(Instant::now() + FIRST_AFTER, EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

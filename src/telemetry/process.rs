@@ -17,7 +17,7 @@ const MIN_TICKS: u64 = 20;
 /// The resources that this process uses, and how busy the processors of the machine are. A value is `None` if Linux
 /// doesn't provide it.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct ProcessUsage {
+pub(crate) struct ProcessUsage {
     /// Share of the machine's processor time that all processes together have used since the last reading, 0 to 1.
     pub system_cpu: Option<f64>,
     /// Share of the machine's processor time that this process has used since the last reading, 0 to 1.
@@ -41,7 +41,7 @@ pub struct ProcessUsage {
 }
 
 /// Measures the resources that this process uses. Processor use is measured between two calls of [`read`](Self::read).
-pub struct ProcessMeter {
+pub(crate) struct ProcessMeter {
     started: Instant,
     started_s: f64,
     cpu: CpuMeter,
@@ -50,7 +50,7 @@ pub struct ProcessMeter {
 impl ProcessMeter {
     /// Starts to measure the resources that this process uses. Call this when the process starts, because the uptime is
     /// counted from this call.
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let cpu = CpuMeter::new();
         cpu.shares();
         Self { started: Instant::now(), started_s: wall_now().as_secs_f64(), cpu }
@@ -58,7 +58,7 @@ impl ProcessMeter {
 
     /// Returns the resources that this process uses now. This reads several files, so it must not run on a thread that
     /// answers requests.
-    pub fn read(&self) -> ProcessUsage {
+    pub(crate) fn read(&self) -> ProcessUsage {
         let cpu = self.cpu.shares();
         let (status, limits) = (proc_text("self/status"), proc_text("self/limits"));
         let memory_bytes = bytes_after(&status, "VmRSS:");

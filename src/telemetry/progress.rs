@@ -6,11 +6,11 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The progress bar. It disappears when it is dropped.
-pub struct Bar(ProgressBar);
+pub(crate) struct Bar(ProgressBar);
 
 impl Bar {
     /// Shows an empty progress bar on the terminal.
-    pub fn on_terminal() -> Self {
+    pub(crate) fn on_terminal() -> Self {
         let bar = ProgressBar::new_spinner();
         if !bar.is_hidden() {
             bar.enable_steady_tick(Duration::from_millis(100));
@@ -20,7 +20,7 @@ impl Bar {
 
     /// Shows the name of the current step and how much of it is done. `total` is `None` when nobody knows how long the
     /// step takes.
-    pub fn show(&self, step: &str, done: u64, total: Option<u64>) {
+    pub(crate) fn show(&self, step: &str, done: u64, total: Option<u64>) {
         if self.0.length() != total {
             let measured = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left");
             let style = measured.ok().filter(|_| total.is_some()).unwrap_or_else(ProgressStyle::default_spinner);
@@ -32,7 +32,7 @@ impl Bar {
     }
 
     /// Removes the progress bar from the terminal.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.0.finish_and_clear();
     }
 }

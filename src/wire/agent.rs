@@ -6,7 +6,7 @@
 /// A client library. It names itself in the header `User-Agent`. The comment of each variant says with which text this
 /// header begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum ClientType {
+pub(crate) enum ClientType {
     /// The Java library, `Nacos-Java-Client`.
     Java,
     /// The DNS server of the Nacos project, `Nacos-DNS`.
@@ -39,11 +39,11 @@ fn is_separator(byte: &u8) -> bool {
 
 /// The version of a client: major, minor and patch number. An unknown version is 0.0.0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Version(pub u32, pub u32, pub u32);
+pub(crate) struct Version(pub u32, pub u32, pub u32);
 
 impl Version {
     /// Reads a text such as `1.0.12`. A text with fewer than two parts gives 0.0.0.
-    pub fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         let mut bytes = text.trim().as_bytes();
         while let Some((_, start)) = bytes.split_last().filter(|(last, _)| is_separator(last)) {
             bytes = start;
@@ -67,7 +67,7 @@ fn leading_number(text: &[u8]) -> u32 {
 
 /// The library and the version that a client claims to use. Nobody checks the claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Agent {
+pub(crate) struct Agent {
     /// The client library.
     pub client: ClientType,
     /// The version of the client library. It is 0.0.0 for [`ClientType::Unknown`].
@@ -77,7 +77,7 @@ pub struct Agent {
 impl Agent {
     /// Finds out which client library sent a request, and its version. Both are in the header `User-Agent`, or in
     /// `Client-Version` if `User-Agent` is empty. Pass an empty text for a missing header.
-    pub fn parse(user_agent: &str, client_version: &str) -> Self {
+    pub(crate) fn parse(user_agent: &str, client_version: &str) -> Self {
         let name = if user_agent.is_empty() { client_version } else { user_agent };
         match PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)) {
             Some(&(_, client)) => Self { client, version: version(name) },
@@ -87,7 +87,7 @@ impl Agent {
 
     /// Whether this is a Java client of version 1.0.0 or later. For such clients, the names of services contain the
     /// group (`group@@name`), and a PUT request never creates an instance.
-    pub fn is_modern_java(&self) -> bool {
+    pub(crate) fn is_modern_java(&self) -> bool {
         self.client == ClientType::Java && self.version >= Version(1, 0, 0)
     }
 }

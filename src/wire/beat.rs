@@ -76,7 +76,7 @@ struct Answer {
 
 /// Returns the answer to a heartbeat for a registered instance. It asks the client to send the next one after
 /// `interval_ms` milliseconds.
-pub fn beat_answer(interval_ms: u64, light_enabled: bool) -> Bytes {
+pub(crate) fn beat_answer(interval_ms: u64, light_enabled: bool) -> Bytes {
     // Nearly all answers are the same. Printing each of them would take about 4 % of the time for a heartbeat.
     static USUAL: LazyLock<Bytes> = LazyLock::new(|| print_beat_answer(DEFAULT_BEAT_INTERVAL_MS, true));
     if (interval_ms, light_enabled) == (DEFAULT_BEAT_INTERVAL_MS, true) {

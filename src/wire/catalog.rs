@@ -13,7 +13,7 @@ use crate::model::{ClusterSettings, Metadata, ServiceKey, ServiceSettings};
 
 /// One cluster of a service that the console shows.
 #[derive(Debug, Clone, Copy)]
-pub struct ClusterPart<'a> {
+pub(crate) struct ClusterPart<'a> {
     /// The name of the cluster.
     pub name: &'a str,
     /// The settings of the cluster.
@@ -61,7 +61,7 @@ struct ClusterJson<'a> {
 }
 
 /// Returns the JSON object of a service with its clusters.
-pub fn service<'a>(
+pub(crate) fn service<'a>(
     key: &'a ServiceKey,
     settings: &'a ServiceSettings,
     clusters: impl IntoIterator<Item = ClusterPart<'a>, IntoIter: Clone>,
@@ -91,7 +91,7 @@ pub fn service<'a>(
 
 /// A row in the table that shows the instances of a cluster.
 #[derive(Debug, Clone, Copy)]
-pub struct Listed<'a> {
+pub(crate) struct Listed<'a> {
     /// The instance.
     pub host: Host<'a>,
     /// The time of the last heartbeat for this instance, as Unix time in ms.
@@ -100,7 +100,7 @@ pub struct Listed<'a> {
 
 /// Returns one page of the instances of a cluster as JSON. `service` is the name of the service with its group, and
 /// `count` is the number of instances on all pages.
-pub fn instances<'a>(
+pub(crate) fn instances<'a>(
     service: &'a str,
     page: impl IntoIterator<Item = Listed<'a>, IntoIter: Clone>,
     count: usize,
@@ -113,7 +113,7 @@ pub fn instances<'a>(
 /// A row in the table that shows all services.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ServiceSummary<'a> {
+pub(crate) struct ServiceSummary<'a> {
     /// The name of the service without its group.
     pub name: &'a str,
     /// The group of the service.
@@ -138,7 +138,10 @@ fn as_text<S: Serializer>(value: &bool, out: S) -> Result<S::Ok, S::Error> {
 }
 
 /// Returns one page of services as JSON. `count` is the number of services on all pages.
-pub fn services<'a>(page: impl IntoIterator<Item = ServiceSummary<'a>, IntoIter: Clone>, count: usize) -> Vec<u8> {
+pub(crate) fn services<'a>(
+    page: impl IntoIterator<Item = ServiceSummary<'a>, IntoIter: Clone>,
+    count: usize,
+) -> Vec<u8> {
     json::table("serviceList", Array(page.into_iter()), Some(count))
 }
 
@@ -204,7 +207,7 @@ pub(crate) fn write_with_instances<'a, H>(
 
 /// How long the health checks of a cluster take.
 #[derive(Debug, Clone, Copy, Serialize)]
-pub struct CheckTimes<'a> {
+pub(crate) struct CheckTimes<'a> {
     /// The name of the cluster.
     #[serde(rename = "name")]
     pub cluster: &'a str,
@@ -221,7 +224,7 @@ pub struct CheckTimes<'a> {
 }
 
 /// Returns a JSON object that says how long the health checks of each cluster take.
-pub fn check_times<'a>(clusters: impl IntoIterator<Item = CheckTimes<'a>, IntoIter: Clone>) -> Vec<u8> {
+pub(crate) fn check_times<'a>(clusters: impl IntoIterator<Item = CheckTimes<'a>, IntoIter: Clone>) -> Vec<u8> {
     json::table("clusters", Array(clusters.into_iter()), None)
 }
 

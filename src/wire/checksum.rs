@@ -43,7 +43,7 @@ struct ClusterText<'a> {
 ///
 /// `service` is the name of the service with its group. `clusters` must be in the order in which they were created.
 /// `hosts` are all ephemeral and persistent instances, in any order.
-pub fn checksum(
+pub(crate) fn checksum(
     service: &str,
     protect_threshold: f32,
     clusters: &[(&str, &ClusterSettings)],

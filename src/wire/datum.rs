@@ -32,14 +32,14 @@ const SEPARATOR: &str = "##";
 const USUAL_BYTES: usize = 480;
 
 /// Returns the key under which Nacos nodes exchange the ephemeral instances of `service`.
-pub fn key(service: &ServiceKey) -> String {
+pub(crate) fn key(service: &ServiceKey) -> String {
     [EPHEMERAL, &service.namespace, SEPARATOR, &service.name].concat()
 }
 
 /// Reads a key that [`key`] or a Nacos node has built, and returns the service in it. Returns `None` if the key doesn't
 /// belong to ephemeral instances. The namespace ends at the first `##`, and the name of the service ends at the second
 /// one.
-pub fn service_of(key: &str) -> Option<ServiceKey> {
+pub(crate) fn service_of(key: &str) -> Option<ServiceKey> {
     let mut names = key.strip_prefix(EPHEMERAL)?.split(SEPARATOR);
     Some(ServiceKey::new(names.next()?, names.next()?))
 }
@@ -66,7 +66,7 @@ pub struct Listed {
 }
 
 /// Appends a JSON object with the ephemeral instances of several services.
-pub fn write(data: &[Datum], out: &mut Vec<u8>) {
+pub(crate) fn write(data: &[Datum], out: &mut Vec<u8>) {
     #[derive(Serialize)]
     struct Printed<V> {
         key: String,

@@ -30,7 +30,7 @@ type Checksums = Vec<(ServiceKey, Option<Arc<str>>)>;
 
 /// Computes the checksum of a list of ephemeral instances. The result has 32 lower-case hex digits and doesn't depend
 /// on the order of `hosts`.
-pub fn list_checksum(hosts: &[Host<'_>]) -> String {
+pub(crate) fn list_checksum(hosts: &[Host<'_>]) -> String {
     let mut digest = Md5::new();
     let mut text = Vec::with_capacity(256);
     for host in in_checksum_order(hosts) {
@@ -60,7 +60,7 @@ fn push_pairs(metadata: &Metadata, out: &mut Vec<u8>) {
 
 /// Appends a JSON object that contains the checksum of each service. Each service is named by the text that the
 /// function [`key`] returns for it.
-pub fn write_checksums(sums: &[(ServiceKey, Option<Arc<str>>)], out: &mut Vec<u8>) {
+pub(crate) fn write_checksums(sums: &[(ServiceKey, Option<Arc<str>>)], out: &mut Vec<u8>) {
     json::write(&Object(sums.iter().map(|(service, sum)| (key(service), sum))), out);
 }
 
@@ -82,14 +82,14 @@ struct Request<'a> {
 }
 
 /// Appends a request for the lists of instances of these services. It has the form `{"keys":"KEY,KEY"}`.
-pub fn write_keys(services: &[ServiceKey], out: &mut Vec<u8>) {
+pub(crate) fn write_keys(services: &[ServiceKey], out: &mut Vec<u8>) {
     let keys: Vec<String> = services.iter().map(key).collect();
     json::write(&Request { keys: keys.join(",").into() }, out);
 }
 
 /// Reads a request of the form `{"keys":"KEY,KEY"}`, and returns the services with these keys. Keys that Nacos uses for
 /// other data than ephemeral instances are skipped.
-pub fn parse_keys(body: &[u8]) -> Result<Vec<ServiceKey>> {
+pub(crate) fn parse_keys(body: &[u8]) -> Result<Vec<ServiceKey>> {
     let request: Request<'_> = serde_json::from_slice(body)
         .map_err(|fault| Error::Refused(format!("the request for lists is unreadable: {fault}")))?;
     let mut services = Vec::new();

@@ -26,7 +26,7 @@ pub struct Pair {
 
 impl Pair {
     /// Returns whether `metadata` contain this key with this value.
-    pub fn is_in(&self, metadata: &Metadata) -> bool {
+    pub(crate) fn is_in(&self, metadata: &Metadata) -> bool {
         metadata.get(&self.key) == Some(self.value.as_str())
     }
 }

@@ -26,7 +26,7 @@ const FAILED: u16 = 500;
 /// fields of all types of messages. A field that is missing in a message has its default value.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Request {
+pub(crate) struct Request {
     /// The id of the request. The answer repeats it.
     #[serde(deserialize_with = "or_default")]
     pub request_id: String,
@@ -77,7 +77,7 @@ pub struct Request {
 /// An instance in a request.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct InstanceRecord {
+pub(crate) struct InstanceRecord {
     /// The IP address or host name of the instance.
     #[serde(deserialize_with = "or_default")]
     pub ip: String,
@@ -123,50 +123,50 @@ fn name_or<'n>(name: &'n str, default: &'n str) -> &'n str {
 
 impl InstanceRecord {
     /// Returns the name of the cluster that the instance belongs to.
-    pub fn cluster(&self) -> &str {
+    pub(crate) fn cluster(&self) -> &str {
         if self.cluster_name.is_empty() { DEFAULT_CLUSTER } else { &self.cluster_name }
     }
 
     /// Takes the metadata out of this record. An instance without metadata has an empty map.
-    pub fn take_metadata(&mut self) -> Metadata {
+    pub(crate) fn take_metadata(&mut self) -> Metadata {
         self.metadata.take().unwrap_or_default()
     }
 }
 
 impl Request {
     /// Reads a request. Returns `None` if the text is not a JSON object or if a field has the wrong type.
-    pub fn read(text: &[u8]) -> Option<Self> {
+    pub(crate) fn read(text: &[u8]) -> Option<Self> {
         lenient::object(std::str::from_utf8(text).ok()?)
     }
 
     /// Returns the namespace that the request is about.
-    pub fn namespace(&self) -> &str {
+    pub(crate) fn namespace(&self) -> &str {
         name_or(&self.namespace, DEFAULT_NAMESPACE)
     }
 
     /// Returns the group that the request is about.
-    pub fn group(&self) -> &str {
+    pub(crate) fn group(&self) -> &str {
         name_or(&self.group_name, DEFAULT_GROUP)
     }
 
     /// Returns the name of the service without its group. It is empty if the request names none.
-    pub fn plain_service_name(&self) -> &str {
+    pub(crate) fn plain_service_name(&self) -> &str {
         name_or(&self.service_name, "")
     }
 
     /// Returns the key of the service that the request is about.
-    pub fn service(&self) -> ServiceKey {
+    pub(crate) fn service(&self) -> ServiceKey {
         ServiceKey::new(self.namespace(), &[self.group(), GROUP_SEPARATOR, self.plain_service_name()].concat())
     }
 
     /// Returns the names of the clusters whose instances the client wants, separated by commas. Empty for all clusters.
-    pub fn wanted_clusters(&self) -> &str {
+    pub(crate) fn wanted_clusters(&self) -> &str {
         // A query calls this field `cluster`, and a subscription calls it `clusters`.
         if self.clusters.is_empty() { &self.cluster } else { &self.clusters }
     }
 
     /// Whether this message is an answer that reports a success.
-    pub fn is_success(&self) -> bool {
+    pub(crate) fn is_success(&self) -> bool {
         self.result_code == i32::from(SUCCESS)
     }
 }
@@ -184,17 +184,17 @@ struct Answer<'a, T> {
 }
 
 /// Returns an answer that reports a success. `fields` are those that only this type of answer has.
-pub fn success<T: Serialize>(request_id: &str, fields: T) -> Vec<u8> {
+pub(crate) fn success<T: Serialize>(request_id: &str, fields: T) -> Vec<u8> {
     json::to_vec(&Answer { result_code: SUCCESS, error_code: 0, success: true, request_id, fields })
 }
 
 /// Returns an answer without further fields that reports a success.
-pub fn done(request_id: &str) -> Vec<u8> {
+pub(crate) fn done(request_id: &str) -> Vec<u8> {
     success(request_id, BTreeMap::<&str, &str>::new())
 }
 
 /// Returns an answer that reports an error.
-pub fn failure(request_id: &str, result_code: u16, error_code: u16, message: &str) -> Vec<u8> {
+pub(crate) fn failure(request_id: &str, result_code: u16, error_code: u16, message: &str) -> Vec<u8> {
     let fields = json::Fields([("message", message)]);
     json::to_vec(&Answer { result_code, error_code, success: false, request_id, fields })
 }
@@ -214,7 +214,7 @@ pub(crate) fn typed_failure(kind: &str, request_id: &str, error_code: u16, messa
 
 /// Returns an answer with the instances of a service. `service_info` is the list that
 /// [`service_info`](super::service_info) has printed.
-pub fn with_service_info(request_id: &str, service_info: &[u8]) -> Vec<u8> {
+pub(crate) fn with_service_info(request_id: &str, service_info: &[u8]) -> Vec<u8> {
     // Every query gets such an answer, and serde would look for escapes in the names of its fields each time.
     let mut answer = Vec::with_capacity(128 + request_id.len() + service_info.len());
     answer.extend_from_slice(br#"{"resultCode":200,"errorCode":0,"success":true,"requestId":"#);
@@ -224,7 +224,7 @@ pub fn with_service_info(request_id: &str, service_info: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the message that tells a subscriber of the instances that a service has now.
-pub fn notification(request_id: &str, service_info: &[u8]) -> Vec<u8> {
+pub(crate) fn notification(request_id: &str, service_info: &[u8]) -> Vec<u8> {
     append_service_info(server_request(request_id, "naming", BTreeMap::<&str, &str>::new()), service_info)
 }
 
@@ -240,7 +240,7 @@ fn append_service_info(mut object: Vec<u8>, service_info: &[u8]) -> Vec<u8> {
 
 /// Returns a request of the server to a client. `module` is the part of the protocol that the request belongs to, such
 /// as `internal` or `naming`. `fields` are those that only this type of request has.
-pub fn server_request<T: Serialize>(request_id: &str, module: &str, fields: T) -> Vec<u8> {
+pub(crate) fn server_request<T: Serialize>(request_id: &str, module: &str, fields: T) -> Vec<u8> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct ServerRequest<'a, T> {

@@ -14,7 +14,7 @@ const DEFAULT_ID_GENERATOR: &str = "simple";
 
 /// An instance with its address. All fields are borrowed, because lists with thousands of instances are built often.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Host<'a> {
+pub(crate) struct Host<'a> {
     /// The name of the cluster that the instance belongs to.
     pub cluster: &'a str,
     /// The address of the instance: any text, usually an IP address or a host name.
@@ -30,7 +30,7 @@ pub struct Host<'a> {
 
 impl<'a> Host<'a> {
     /// Combines the key and the content of a stored instance.
-    pub fn new(key: &'a InstanceKey, instance: &'a Instance) -> Self {
+    pub(crate) fn new(key: &'a InstanceKey, instance: &'a Instance) -> Self {
         Self { cluster: &key.cluster, ip: &key.ip, port: key.port, ephemeral: key.ephemeral, instance }
     }
 
@@ -53,7 +53,7 @@ impl<'a> Host<'a> {
 /// After every change of a service, nacre builds a list of all its instances. A derived `Serialize` would take 1.7
 /// times as long for each instance. So this function writes the names of the fields itself, and it is the only one that
 /// does.
-pub fn write_host(host: &Host<'_>, service: &str, shown_name: &str, shown_healthy: bool, out: &mut Vec<u8>) {
+pub(crate) fn write_host(host: &Host<'_>, service: &str, shown_name: &str, shown_healthy: bool, out: &mut Vec<u8>) {
     let instance = host.instance;
     out.extend_from_slice(br#"{"ip":"#);
     json::write(host.ip, out);
@@ -98,7 +98,7 @@ struct Detail<'a> {
 
 /// Appends the answer to a query for one instance. `service` is the name of the service with its group. The answer
 /// contains this name for all clients, even for those that expect names without a group elsewhere.
-pub fn write_detail(host: &Host<'_>, service: &str, out: &mut Vec<u8>) {
+pub(crate) fn write_detail(host: &Host<'_>, service: &str, out: &mut Vec<u8>) {
     let detail = Detail {
         service,
         ip: host.ip,

@@ -36,7 +36,7 @@ impl Formatter for JacksonFormatter {
 }
 
 /// Appends `value` as JSON.
-pub fn write<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) {
+pub(crate) fn write<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) {
     let printed = write_to(value, out);
     // Writing to memory can't fail. The only other error would be a map whose keys are not texts, and this crate has no
     // such map.
@@ -49,19 +49,23 @@ pub(super) fn write_to<T: Serialize + ?Sized>(value: &T, out: impl io::Write) ->
 }
 
 /// Returns `value` as JSON.
-pub fn to_vec<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
+pub(crate) fn to_vec<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut out = Vec::with_capacity(256);
     write(value, &mut out);
     out
 }
 
 /// Appends a text as a JSON string, with quotes and escapes.
-pub fn string(value: &str, out: &mut Vec<u8>) {
+pub(crate) fn string(value: &str, out: &mut Vec<u8>) {
     write(value, out);
 }
 
 /// Calls `write` to append each item, and puts a comma between two items.
-pub fn separated<T>(items: impl IntoIterator<Item = T>, out: &mut Vec<u8>, mut write: impl FnMut(T, &mut Vec<u8>)) {
+pub(crate) fn separated<T>(
+    items: impl IntoIterator<Item = T>,
+    out: &mut Vec<u8>,
+    mut write: impl FnMut(T, &mut Vec<u8>),
+) {
     for (at, item) in items.into_iter().enumerate() {
         if at > 0 {
             out.push(b',');

@@ -16,7 +16,7 @@ const MOST_RESERVED_HOSTS: usize = 16_384;
 
 /// Everything that a list of instances contains besides the instances themselves.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct ListShape<'a> {
+pub(crate) struct ListShape<'a> {
     /// The name of the service with its group (`group@@name`).
     pub service: &'a str,
     /// Whether this client expects service names that contain the group. Only newer Java clients do.
@@ -78,7 +78,7 @@ impl<'a> ListShape<'a> {
 
     /// Returns the list of a service's instances as JSON. `hosts` are the instances, each with the health that the
     /// client gets to see. Use [`ListShape::empty`] if the service has no instances in the requested clusters.
-    pub fn full<'h>(&self, hosts: impl Iterator<Item = (Host<'h>, bool)>) -> Vec<u8> {
+    pub(crate) fn full<'h>(&self, hosts: impl Iterator<Item = (Host<'h>, bool)>) -> Vec<u8> {
         let reserved = hosts.size_hint().0.min(MOST_RESERVED_HOSTS) * USUAL_HOST_BYTES;
         let mut out = Vec::with_capacity(reserved + 512);
         let name = self.shown_name();
@@ -99,14 +99,14 @@ impl<'a> ListShape<'a> {
 
     /// Returns an instance list without instances as JSON. Clients get it if the service has no instances in the
     /// clusters that they asked for.
-    pub fn empty(&self) -> Vec<u8> {
+    pub(crate) fn empty(&self) -> Vec<u8> {
         json::to_vec(&self.members(Some([])))
     }
 }
 
 /// Returns the answer to a client that asks for the instances of an unknown service. `service` is the name of the
 /// service with its group.
-pub fn unknown_service(service: &str, clusters: &str, cache_millis: u64) -> Vec<u8> {
+pub(crate) fn unknown_service(service: &str, clusters: &str, cache_millis: u64) -> Vec<u8> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Unknown<'a> {

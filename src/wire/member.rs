@@ -39,7 +39,7 @@ struct MemberJson<'a> {
 
 /// Appends a member as JSON. If the member is this node, `version` is the version of Nacos whose API nacre offers. For
 /// other members it is `None`, and the version from their last report is used.
-pub fn write(member: &Member, version: Option<&str>, out: &mut Vec<u8>) {
+pub(crate) fn write(member: &Member, version: Option<&str>, out: &mut Vec<u8>) {
     let known = &member.extend;
     let parsed = |json: &String| serde_json::from_str(json).unwrap_or_default();
     let mut extend_info: BTreeMap<&str, Value> =
@@ -71,7 +71,7 @@ const STATES: [(&str, State); 5] = [
 ];
 
 /// Returns the name of a cluster member's state in the Nacos API, for example `SUSPICIOUS`.
-pub fn state_word(state: State) -> &'static str {
+pub(crate) fn state_word(state: State) -> &'static str {
     STATES.iter().find(|(_, known)| *known == state).map_or("", |(word, _)| word)
 }
 
@@ -157,7 +157,7 @@ fn unreadable(fault: impl std::fmt::Display) -> Error {
 }
 
 /// Reads the report of a member. A report that lacks an address or port gives `Ok(None)`.
-pub fn report(body: &[u8]) -> Result<Option<Member>> {
+pub(crate) fn report(body: &[u8]) -> Result<Option<Member>> {
     serde_json::from_slice::<Report<'_>>(body).map_err(unreadable)?.member()
 }
 
@@ -183,24 +183,24 @@ fn unwrapped(body: &[u8]) -> Result<Option<&str>> {
 }
 
 /// Reads the answer to a request for `core/cluster/self`, in which a member describes itself.
-pub fn own(body: &[u8]) -> Result<Member> {
+pub(crate) fn own(body: &[u8]) -> Result<Member> {
     let incomplete = || Error::Refused("the answer contains no complete member".into());
     report(unwrapped(body)?.ok_or_else(incomplete)?.as_bytes())?.ok_or_else(incomplete)
 }
 
 /// Reads the answer to a report that this node has sent to another member. The result is true if that member has this
 /// node in its list of members.
-pub fn report_answer(body: &[u8]) -> Result<bool> {
+pub(crate) fn report_answer(body: &[u8]) -> Result<bool> {
     Ok(matches!(unwrapped(body)?, Some("true" | "\"true\"")))
 }
 
 /// Appends a JSON array of addresses.
-pub fn write_addresses(addresses: &[String], out: &mut Vec<u8>) {
+pub(crate) fn write_addresses(addresses: &[String], out: &mut Vec<u8>) {
     json::write(addresses, out);
 }
 
 /// Reads a JSON array of addresses.
-pub fn addresses(body: &[u8]) -> Result<Vec<String>> {
+pub(crate) fn addresses(body: &[u8]) -> Result<Vec<String>> {
     check_row_text("a list of addresses", body)?;
     serde_json::from_slice(body)
         .map_err(|fault| Error::Refused(format!("the list of addresses is unreadable: {fault}")))

@@ -23,7 +23,7 @@ impl Serialize for MetadataJson<'_> {
 }
 
 /// Appends the metadata as a JSON object.
-pub fn write_map(metadata: &Metadata, out: &mut Vec<u8>) {
+pub(crate) fn write_map(metadata: &Metadata, out: &mut Vec<u8>) {
     json::write(&MetadataJson(metadata), out);
 }
 

@@ -7,7 +7,7 @@ use std::fmt::LowerExp;
 ///
 /// The number is printed with as few digits as possible, so that reading it gives the same number again. Java before
 /// version 19 prints one digit more for some numbers. This function does what newer versions do.
-pub fn java_decimal<F: ryu::Float + LowerExp + Into<f64>>(value: F, out: &mut Vec<u8>) {
+pub(crate) fn java_decimal<F: ryu::Float + LowerExp + Into<f64>>(value: F, out: &mut Vec<u8>) {
     let size = value.into().abs();
     if size == 0.0 || (1e-3..1e7).contains(&size) {
         return out.extend_from_slice(ryu::Buffer::new().format_finite(value).as_bytes());
@@ -22,14 +22,14 @@ pub fn java_decimal<F: ryu::Float + LowerExp + Into<f64>>(value: F, out: &mut Ve
 }
 
 /// Reads a 32-bit integer: an optional sign and digits, without white space.
-pub fn integer(text: &str) -> Option<i32> {
+pub(crate) fn integer(text: &str) -> Option<i32> {
     text.parse().ok()
 }
 
 /// Reads a number that `Double.parseDouble` of Java accepts. Examples are `1`, `.5`, `5.`, `+2`, `1e3`, `2d`, `0x1p3`
 /// and `Infinity`, with or without white space around them. Numbers that are too large become infinite. Unlike Java,
 /// this function refuses `NaN`, because a weight or a threshold must be comparable.
-pub fn decimal(text: &str) -> Option<f64> {
+pub(crate) fn decimal(text: &str) -> Option<f64> {
     let text = java_trim(text);
     let size = text.strip_prefix(['+', '-']).unwrap_or(text);
     let digits = size.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(size);
@@ -58,24 +58,24 @@ fn hex_decimal(text: &str) -> Option<f64> {
 }
 
 /// Reads the same texts as [`decimal`], but returns a 32-bit number.
-pub fn float(text: &str) -> Option<f32> {
+pub(crate) fn float(text: &str) -> Option<f32> {
     decimal(text).map(|value| value as f32)
 }
 
 /// Reads a truth value. The words `true`, `on`, `yes`, `y` and `t` are true, in upper or lower case. Everything else is
 /// false, even `1`.
-pub fn word(text: &str) -> bool {
+pub(crate) fn word(text: &str) -> bool {
     ["true", "on", "yes", "y", "t"].iter().any(|yes| text.eq_ignore_ascii_case(yes))
 }
 
 /// Reads a truth value for which only the word `true` counts, in upper or lower case. Everything else is false.
-pub fn strict_bool(text: &str) -> bool {
+pub(crate) fn strict_bool(text: &str) -> bool {
     text.eq_ignore_ascii_case("true")
 }
 
 /// Reads the value of an on-off switch. Four words stand for true and four for false, in upper or lower case
 /// (`spec/operator-api.md`). Any other text gives `None`.
-pub fn switch_word(text: &str) -> Option<bool> {
+pub(crate) fn switch_word(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "on" | "yes" | "1" => Some(true),
         "false" | "off" | "no" | "0" => Some(false),

@@ -10,7 +10,7 @@ use super::json::{self, Array};
 ///
 /// Several subscribers get the same datagram with different numbers. So the first part can be compressed once for all
 /// of them.
-pub fn datagram_head(list: &str) -> Vec<u8> {
+pub(crate) fn datagram_head(list: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(list.len() + list.len() / 4 + 64);
     out.extend_from_slice(br#"{"type":"dom","data":"#);
     json::write(list, &mut out);
@@ -19,14 +19,14 @@ pub fn datagram_head(list: &str) -> Vec<u8> {
 }
 
 /// Returns the last part of a datagram, which consists of its number and the closing brace.
-pub fn datagram_tail(number: i64) -> Vec<u8> {
+pub(crate) fn datagram_tail(number: i64) -> Vec<u8> {
     format!("{number}}}").into_bytes()
 }
 
 /// Reads an acknowledgement, and returns the number of the datagram that the subscriber acknowledges. Java and Go
 /// clients send the number as a text, and Node.js clients as a number. Returns `None` if the message is no
 /// acknowledgement.
-pub fn acknowledged(datagram: &[u8]) -> Option<i64> {
+pub(crate) fn acknowledged(datagram: &[u8]) -> Option<i64> {
     let ack: serde_json::Value = serde_json::from_slice(datagram).ok()?;
     let number = ack.get("lastRefTime")?;
     number.as_i64().or_else(|| number.as_str()?.parse().ok())
@@ -34,7 +34,7 @@ pub fn acknowledged(datagram: &[u8]) -> Option<i64> {
 
 /// A subscriber, as the API shows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Subscriber {
+pub(crate) struct Subscriber {
     /// The address that the client named when it subscribed.
     pub ip: String,
     /// The UDP port to which the client gets its datagrams.
@@ -95,7 +95,7 @@ pub(crate) fn subscribers(
 /// Returns counters of all sent datagrams as JSON (`spec/push.md` 5). `awaiting` holds the contents of the
 /// unacknowledged datagrams, if the request asked for them. `reset` says whether the request has cleared the list of
 /// unacknowledged datagrams.
-pub fn state(succeeded: u64, total: u64, awaiting: Option<&[String]>, reset: bool) -> Vec<u8> {
+pub(crate) fn state(succeeded: u64, total: u64, awaiting: Option<&[String]>, reset: bool) -> Vec<u8> {
     #[derive(Serialize)]
     struct State<'a> {
         succeed: u64,

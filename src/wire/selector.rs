@@ -44,7 +44,7 @@ impl<'a> NewerSelectorJson<'a> {
 }
 
 /// Appends the selector as JSON.
-pub fn write_json(selector: &Selector, out: &mut Vec<u8>) {
+pub(crate) fn write_json(selector: &Selector, out: &mut Vec<u8>) {
     json::write(&SelectorJson(selector), out);
 }
 

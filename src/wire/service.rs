@@ -17,7 +17,7 @@ use crate::error::{Error, Result};
 use crate::model::{ClusterSettings, DEFAULT_NAMESPACE, ServiceKey, ServiceSettings};
 
 /// Returns the answer to a query for one service as JSON. `clusters` are pairs of a cluster's name and its settings.
-pub fn detail<'a>(
+pub(crate) fn detail<'a>(
     key: &ServiceKey,
     settings: &ServiceSettings,
     clusters: impl IntoIterator<Item = (&'a str, &'a ClusterSettings), IntoIter: Clone>,
@@ -75,19 +75,19 @@ fn detail_with<'a>(
 }
 
 /// Returns one page of service names as JSON. `count` is the number of services on all pages.
-pub fn names<T: Serialize>(page: impl IntoIterator<Item = T, IntoIter: Clone>, count: usize) -> Vec<u8> {
+pub(crate) fn names<T: Serialize>(page: impl IntoIterator<Item = T, IntoIter: Clone>, count: usize) -> Vec<u8> {
     json::table("doms", Array(page.into_iter()), Some(count))
 }
 
 /// Returns the names of services in all namespaces as JSON, without their groups. The answer also contains the number
 /// of namespaces.
-pub fn names_by_namespace(namespaces: &[(impl Serialize, impl Serialize)]) -> Vec<u8> {
+pub(crate) fn names_by_namespace(namespaces: &[(impl Serialize, impl Serialize)]) -> Vec<u8> {
     let services = Object(namespaces.iter().map(|(namespace, names)| (namespace, names)));
     json::table("services", services, Some(namespaces.len()))
 }
 
 /// Names of services with their groups, and the [checksum](super::checksum) of each service.
-pub type ServiceSums = Vec<(Arc<str>, Arc<str>)>;
+pub(crate) type ServiceSums = Vec<(Arc<str>, Arc<str>)>;
 
 /// Appends a status report to `out`. In this message, the node `sender` tells other nodes the checksums of its services
 /// in `namespace`. The services of a node are those whose heartbeats it receives.
@@ -95,7 +95,7 @@ pub type ServiceSums = Vec<(Arc<str>, Arc<str>)>;
 /// The report is a JSON object that contains another JSON object as a text. Nacos applies URL decoding to the whole
 /// body, although the sender didn't encode it. Therefore, `%` and `+` are written as JSON escapes, which URL decoding
 /// doesn't change.
-pub fn write_report(sender: &str, namespace: &str, sums: &[(Arc<str>, Arc<str>)], out: &mut Vec<u8>) {
+pub(crate) fn write_report(sender: &str, namespace: &str, sums: &[(Arc<str>, Arc<str>)], out: &mut Vec<u8>) {
     #[derive(Serialize)]
     struct Report<'a> {
         #[serde(rename = "clientIP")]
@@ -119,7 +119,7 @@ pub fn write_report(sender: &str, namespace: &str, sums: &[(Arc<str>, Arc<str>)]
 /// A message in which another node sends the checksums of its services in one namespace. This node compares them with
 /// the checksums of its own copies of the services.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StatusReport {
+pub(crate) struct StatusReport {
     /// JSON with the namespace and the checksums of its services. The method [`sums`](StatusReport::sums) reads it.
     pub statuses: String,
     /// The address of the node that has sent the checksums.
@@ -129,7 +129,7 @@ pub struct StatusReport {
 impl StatusReport {
     /// Reads a report in which another node sends the checksums of its services. `text` is the body of the HTTP request
     /// after URL decoding.
-    pub fn parse(text: &str) -> Result<Self> {
+    pub(crate) fn parse(text: &str) -> Result<Self> {
         #[derive(Deserialize)]
         struct Report {
             statuses: Lenient<String>,
@@ -145,7 +145,7 @@ impl StatusReport {
 
     /// Reads the field `statuses`, and returns the namespace and the checksum of each service. Services without a
     /// checksum are left out. If the JSON is unreadable, the result is `None`.
-    pub fn sums(&self) -> Option<(Arc<str>, ServiceSums)> {
+    pub(crate) fn sums(&self) -> Option<(Arc<str>, ServiceSums)> {
         #[derive(Deserialize)]
         #[serde(default, rename_all = "camelCase")]
         #[derive(Default)]
@@ -160,7 +160,7 @@ impl StatusReport {
     }
 
     /// Returns whether the field `statuses` is the JSON value `null`. Then the report contains no checksums.
-    pub fn is_null(&self) -> bool {
+    pub(crate) fn is_null(&self) -> bool {
         lenient::is_null(&self.statuses)
     }
 }

@@ -25,7 +25,7 @@ const RESERVED_PREFIXES: [&str; 2] = ["preserved.h", "preserved.i"];
 
 /// The properties of a list of instances, without the instances themselves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ServiceInfo<'a> {
+pub(crate) struct ServiceInfo<'a> {
     /// The name of the service with its group (`group@@name`).
     pub service: &'a str,
     /// Whether the field `name` also contains the group. It does so in the HTTP API, but not over gRPC.
@@ -60,7 +60,7 @@ struct Fields<'a> {
 
 impl ServiceInfo<'_> {
     /// Returns the list as JSON. `hosts` are the instances, each with the health that the client gets to see.
-    pub fn print<'h>(&self, hosts: impl Iterator<Item = (Host<'h>, bool)>) -> Vec<u8> {
+    pub(crate) fn print<'h>(&self, hosts: impl Iterator<Item = (Host<'h>, bool)>) -> Vec<u8> {
         let mut out = Vec::with_capacity(hosts.size_hint().1.unwrap_or_default() * USUAL_HOST_BYTES + 512);
         out.extend_from_slice(br#"{"hosts":"#);
         if self.grouped_name {
@@ -93,7 +93,7 @@ impl ServiceInfo<'_> {
 }
 
 /// Appends the instances of `service` as a JSON array, each with the health that the client gets to see.
-pub fn write_hosts<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, bool)>, out: &mut Vec<u8>) {
+pub(crate) fn write_hosts<'h>(service: &str, hosts: impl Iterator<Item = (Host<'h>, bool)>, out: &mut Vec<u8>) {
     out.push(b'[');
     json::separated(hosts, out, |(host, healthy), out| json::write(&HostJson::shown_as(healthy, host, service), out));
     out.push(b']');

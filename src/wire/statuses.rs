@@ -12,11 +12,11 @@ use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 
 /// The address, port and health of an instance.
-pub type Status = (Box<str>, i32, bool);
+pub(crate) type Status = (Box<str>, i32, bool);
 
 /// Returns the true health of instances in the form `{"ips":["ip:port_healthy",..]}`. The instance lists for clients
 /// can differ from it. They show all instances as healthy if too few are.
-pub fn statuses<'a>(hosts: impl IntoIterator<Item = Host<'a>, IntoIter: Clone>) -> Vec<u8> {
+pub(crate) fn statuses<'a>(hosts: impl IntoIterator<Item = Host<'a>, IntoIter: Clone>) -> Vec<u8> {
     let status = |host: Host<'_>| format!("{}:{}_{}", host.ip, host.port, host.instance.healthy);
     json::table("ips", Array(hosts.into_iter().map(status)), None)
 }
@@ -45,7 +45,7 @@ fn status(text: &str) -> Option<Status> {
 
 /// Returns the keys of changed instances in the form `{"updated":["KEY:ephemeral","KEY:persist",..]}`. Each key has the
 /// form of [`InstanceKey::printed`]. Nacos lists persistent instances first, so the caller must pass them first.
-pub fn updated<'a>(keys: impl IntoIterator<Item = &'a InstanceKey, IntoIter: Clone>) -> Vec<u8> {
+pub(crate) fn updated<'a>(keys: impl IntoIterator<Item = &'a InstanceKey, IntoIter: Clone>) -> Vec<u8> {
     let printed =
         |key: &InstanceKey| format!("{}:{}", key.printed(), if key.ephemeral { "ephemeral" } else { "persist" });
     json::table("updated", Array(keys.into_iter().map(printed)), None)

@@ -33,7 +33,7 @@ const MIN_CHECK_MS: (i32, i32) = (500, 3_000);
 const FINAL_STATUS_CODES: std::ops::RangeInclusive<i32> = 200..=599;
 
 /// Returns the values of all switches as a JSON object.
-pub fn json(switches: &Switches) -> Vec<u8> {
+pub(crate) fn json(switches: &Switches) -> Vec<u8> {
     super::json::to_vec(switches)
 }
 

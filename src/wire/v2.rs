@@ -83,7 +83,7 @@ pub(crate) fn catalog(page: &[HostJson<'_>], count: usize) -> Vec<u8> {
 }
 
 /// Returns the properties of one instance. `service` is the name of its service with the group.
-pub fn instance(host: &Host<'_>, service: &str) -> Vec<u8> {
+pub(crate) fn instance(host: &Host<'_>, service: &str) -> Vec<u8> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Instance<'a> {
@@ -191,6 +191,6 @@ impl<'a> ServiceJson<'a> {
 }
 
 /// Returns one page of the names of services. `count` is the number of services on all pages.
-pub fn service_names(page: &[String], count: usize) -> Vec<u8> {
+pub(crate) fn service_names(page: &[String], count: usize) -> Vec<u8> {
     json::table("services", Array(page.iter()), Some(count))
 }

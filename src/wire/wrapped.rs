@@ -8,7 +8,7 @@
 use super::json;
 
 /// Returns the JSON object `{"code":CODE,"message":MESSAGE,"data":DATA}`. `data` must be JSON.
-pub fn object(code: u32, message: Option<&str>, data: &[u8]) -> Vec<u8> {
+pub(crate) fn object(code: u32, message: Option<&str>, data: &[u8]) -> Vec<u8> {
     object_of(code, message, &[data])
 }
 
@@ -26,22 +26,22 @@ pub(crate) fn object_of(code: u32, message: Option<&str>, data: &[&[u8]]) -> Vec
 }
 
 /// Returns the answer to a successful request. `data` must be JSON.
-pub fn success(data: &[u8]) -> Vec<u8> {
+pub(crate) fn success(data: &[u8]) -> Vec<u8> {
     object(200, None, data)
 }
 
 /// Returns the answer to a successful request whose result is a text.
-pub fn success_text(text: &str) -> Vec<u8> {
+pub(crate) fn success_text(text: &str) -> Vec<u8> {
     success(&json::to_vec(text))
 }
 
 /// Returns the answer to a request that contains a mistake.
-pub fn illegal(message: &str) -> Vec<u8> {
+pub(crate) fn illegal(message: &str) -> Vec<u8> {
     object(400, Some(message), b"null")
 }
 
 /// Returns the answer to a request that has failed because of an error in this node.
-pub fn failed(message: &str) -> Vec<u8> {
+pub(crate) fn failed(message: &str) -> Vec<u8> {
     object(500, Some(message), b"null")
 }
 

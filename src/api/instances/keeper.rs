@@ -250,7 +250,7 @@ impl Keeper {
     }
 
     /// Returns the instances that a connection holds.
-    pub fn of(&self, connection: u64) -> Vec<InstanceKey> {
+    pub(crate) fn of(&self, connection: u64) -> Vec<InstanceKey> {
         let held = self.connections.get(&connection).into_iter().flat_map(|open| open.services.values().flatten());
         held.map(|(_, key)| key.clone()).collect()
     }

@@ -19,7 +19,7 @@ const KEPT: usize = 512;
 
 /// One change of a service or of an instance.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Event {
+pub(crate) struct Event {
     /// The number of this event since the node was started, beginning with 1.
     pub number: u64,
     /// Unix time of the event in ms.
@@ -36,7 +36,7 @@ pub struct Event {
 
 /// What happened to a service or an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// An instance was registered.
     Registered,
     /// The settings of a service or the data of an instance have changed, but not the health of the instance.
@@ -58,7 +58,7 @@ pub enum Kind {
 
 /// Why an event happened, or what exactly has changed.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Reason {
+pub(crate) enum Reason {
     /// The kind of the event needs no further explanation.
     None,
     /// An instance became healthy again, because its client sent a heartbeat.
@@ -86,7 +86,7 @@ pub enum Reason {
 }
 
 /// The log of the last events.
-pub struct Events {
+pub(crate) struct Events {
     registry: Arc<Registry>,
     state: Mutex<State>,
 }
@@ -103,12 +103,12 @@ struct State {
 impl Events {
     /// Creates an empty log of events. The `registry` tells which clients have sent heartbeats since the node was
     /// started.
-    pub fn new(registry: Arc<Registry>) -> Self {
+    pub(crate) fn new(registry: Arc<Registry>) -> Self {
         Self { registry, state: Mutex::default() }
     }
 
     /// Records `changes` that took effect at the Unix time `now_ms`.
-    pub fn record(&self, changes: &[Change], now_ms: u64) {
+    pub(crate) fn record(&self, changes: &[Change], now_ms: u64) {
         let mut state = self.state.lock();
         for change in changes {
             state.never_heard += u64::from(self.is_removal_of_unheard(change));
@@ -151,18 +151,18 @@ impl Events {
     }
 
     /// Returns the events that are still in memory, the newest first.
-    pub fn last(&self) -> Vec<Event> {
+    pub(crate) fn last(&self) -> Vec<Event> {
         self.state.lock().last.iter().rev().cloned().collect()
     }
 
     /// Returns how many changes of services and instances this log has recorded since the node was started.
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.state.lock().count
     }
 
     /// Returns how many instances were restored at the start of the node, but expired because their clients never sent
     /// a heartbeat again.
-    pub fn never_heard(&self) -> u64 {
+    pub(crate) fn never_heard(&self) -> u64 {
         self.state.lock().never_heard
     }
 }

@@ -31,7 +31,7 @@ Exit codes:
 
 /// Flags of `nacre configs`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct ConfigsFlags {
+pub(crate) struct ConfigsFlags {
     #[command(subcommand)]
     pub(crate) command: ConfigsCommand,
     #[command(flatten)]

@@ -21,7 +21,7 @@ Exit codes:
 
 /// Flags of `nacre journal`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
-pub struct JournalFlags {
+pub(crate) struct JournalFlags {
     /// URL of the node, such as http://127.0.0.1:8848
     ///
     /// Without it, the command reads the file in the data directory.

@@ -112,7 +112,7 @@ fn content_of_setting(setting: &Setting) -> Value {
 
 /// What has changed since a copy. It prints as one list for each server and kind.
 #[derive(Debug)]
-pub struct Changes {
+pub(crate) struct Changes {
     in_nacos: BTreeMap<String, Vec<String>>,
     in_nacre: BTreeMap<String, Vec<String>>,
 }
@@ -132,7 +132,7 @@ impl Changes {
     }
 
     /// Whether Nacos still has exactly what was copied.
-    pub fn is_source_unchanged(&self) -> bool {
+    pub(crate) fn is_source_unchanged(&self) -> bool {
         self.in_nacos.is_empty()
     }
 }

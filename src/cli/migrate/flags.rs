@@ -26,7 +26,7 @@ Exit codes:
 /// The Nacos server that `nacre migrate` reads, and the data folder that it fills.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
-pub struct MigrateFlags {
+pub(crate) struct MigrateFlags {
     /// URL of Nacos, such as http://nacos.example:8848
     ///
     /// Add the context path if it is neither /nacos nor /. With https://, the variable SSL_CERT_FILE can name the

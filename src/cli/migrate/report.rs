@@ -110,7 +110,7 @@ impl Harvest {
 
 /// The result of a copy. It prints as a table, followed by all that the user has to look at.
 #[derive(Debug)]
-pub struct Report {
+pub(crate) struct Report {
     server: String,
     has_login: bool,
     /// A property that the new node should get.
@@ -128,7 +128,7 @@ impl Report {
     }
 
     /// Whether everything that was found could be copied.
-    pub fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.left_out.is_empty()
     }
 

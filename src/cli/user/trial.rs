@@ -29,7 +29,7 @@ Examples:
   nacre user try --browser               log in at the identity provider
 
 Exit codes: 0 if all steps succeed, 1 if one fails, 2 for wrong settings.")]
-pub struct TryFlags {
+pub(crate) struct TryFlags {
     /// Name of a person in the directory, as typed at a login
     user: Option<String>,
     /// Read the person's password from standard input, and check it too

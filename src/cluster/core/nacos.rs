@@ -143,7 +143,7 @@ impl Core {
     /// Plans to send the instances of a changed service to the Nacos nodes. `is_own` is true if this node has made the
     /// change itself. If a peer has made the change, only the member that is responsible for the service sends the
     /// instances.
-    pub fn note_list(&mut self, service: &ServiceKey, is_own: bool, now: Now) {
+    pub(crate) fn note_list(&mut self, service: &ServiceKey, is_own: bool, now: Now) {
         if !is_own && !self.ownership.is_owner(&service.name) {
             return;
         }

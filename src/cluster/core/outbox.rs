@@ -86,7 +86,7 @@ impl Core {
     }
 
     /// Tells all peers that this node has created a service without instances.
-    pub fn note_made(&mut self, key: &ServiceKey, now: Now) {
+    pub(crate) fn note_made(&mut self, key: &ServiceKey, now: Now) {
         self.queue_for_peers(now, |outbox| {
             outbox.services.insert(key.clone());
         });

@@ -72,12 +72,12 @@ impl Core {
 
     /// Returns true when the start of this node is complete. It has then compared its data with those of a peer, or
     /// found out that no peer can provide any.
-    pub fn has_started(&self) -> bool {
+    pub(crate) fn has_started(&self) -> bool {
         self.start.is_over
     }
 
     /// Returns the address of the peer from which this node has copied its data, if it has started without any.
-    pub fn loaded_from(&self) -> Option<Arc<str>> {
+    pub(crate) fn loaded_from(&self) -> Option<Arc<str>> {
         self.start.loaded_from.clone()
     }
 

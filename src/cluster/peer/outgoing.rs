@@ -19,7 +19,7 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// The timeouts of a request, and the size limit of its answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bounds {
+pub(crate) struct Bounds {
     /// The timeout for opening a new connection.
     pub connect: Duration,
     /// The timeout for the whole request. It includes waiting for a free connection and opening it.
@@ -30,7 +30,7 @@ pub struct Bounds {
 
 /// An HTTP request to a member.
 #[derive(Debug, Clone)]
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     /// The HTTP method.
     pub method: Method,
     /// The path and the query, such as `/nacos/v1/core/cluster/self?a=b`. Both must be percent-encoded, see
@@ -46,12 +46,12 @@ pub struct Outgoing {
 
 impl Outgoing {
     /// Creates a `GET` request.
-    pub fn get(target: String, bounds: Bounds) -> Self {
+    pub(crate) fn get(target: String, bounds: Bounds) -> Self {
         Self { method: Method::GET, target, headers: HeaderMap::new(), body: Bytes::new(), bounds }
     }
 
     /// Creates a `POST` request with a body of the given type.
-    pub fn post(target: String, content_type: &'static str, body: impl Into<Bytes>, bounds: Bounds) -> Self {
+    pub(crate) fn post(target: String, content_type: &'static str, body: impl Into<Bytes>, bounds: Bounds) -> Self {
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
         Self { method: Method::POST, target, headers, body: body.into(), bounds }
     }
@@ -75,7 +75,7 @@ impl Outgoing {
 
 /// The HTTP answer of a member.
 #[derive(Debug, Clone)]
-pub struct Incoming {
+pub(crate) struct Incoming {
     /// The HTTP status.
     pub status: u16,
     /// All headers of the answer.
@@ -86,27 +86,27 @@ pub struct Incoming {
 
 impl Incoming {
     /// Returns true if the status says that the member has carried out the request.
-    pub fn is_good(&self) -> bool {
+    pub(crate) fn is_good(&self) -> bool {
         self.status == 200
     }
 
     /// Returns true if the member rejects the request as invalid.
-    pub fn is_bad_request(&self) -> bool {
+    pub(crate) fn is_bad_request(&self) -> bool {
         self.status == 400
     }
 
     /// Returns true if the member doesn't know the path or the method.
-    pub fn is_not_there(&self) -> bool {
+    pub(crate) fn is_not_there(&self) -> bool {
         matches!(self.status, 404 | 405 | 501)
     }
 
     /// Returns true if the body, the query or the headers of the request are too large for the member.
-    pub fn is_too_large(&self) -> bool {
+    pub(crate) fn is_too_large(&self) -> bool {
         matches!(self.status, 413 | 414 | 431)
     }
 
     /// Returns the first 300 characters of the body, for log lines and error messages.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).chars().take(300).collect()
     }
 }

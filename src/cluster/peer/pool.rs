@@ -28,7 +28,7 @@ use crate::cluster::tls::MemberTls;
 
 /// The largest number of forwarded client requests to one member that may be unanswered at the same time. If a request
 /// takes 1 ms, this is enough for 128,000 requests per second.
-pub const MAX_FORWARDS: usize = 128;
+pub(crate) const MAX_FORWARDS: usize = 128;
 /// The largest number of open connections to one member. Even if all forwarded requests hang, 64 connections are left
 /// for replication and Raft.
 const MAX_OPEN: usize = MAX_FORWARDS + 64;
@@ -79,7 +79,7 @@ pub(super) enum Retry {
 
 /// The permission to forward one client request to a member. The number of permits is limited. Dropping a permit makes
 /// it available to another request.
-pub struct ForwardPermit {
+pub(crate) struct ForwardPermit {
     pool: Arc<Pool>,
     _own: OwnedSemaphorePermit,
     _all: OwnedSemaphorePermit,

@@ -8,7 +8,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// The path of a URL, or the body of a form, to which parameters can be added.
 #[derive(Debug, Clone)]
-pub struct Query {
+pub(crate) struct Query {
     text: String,
     /// The character in front of the next parameter: `?` or `&`. The first parameter of a form has none.
     separator: Option<char>,
@@ -17,19 +17,19 @@ pub struct Query {
 impl Query {
     /// Creates the path of a URL, to which parameters can be added. The path consists of `parts`, such as `/nacos` and
     /// `/v1/ns/x`, which are joined without any encoding. `bytes` is the expected length of the parameters.
-    pub fn of(parts: &[&str], bytes: usize) -> Self {
+    pub(crate) fn of(parts: &[&str], bytes: usize) -> Self {
         let mut text = String::with_capacity(parts.iter().map(|part| part.len()).sum::<usize>() + bytes);
         parts.iter().for_each(|part| text.push_str(part));
         Self { text, separator: Some('?') }
     }
 
     /// Creates an empty form, which is a request body of the type `application/x-www-form-urlencoded`.
-    pub fn form() -> Self {
+    pub(crate) fn form() -> Self {
         Self { text: String::new(), separator: None }
     }
 
     /// Adds a parameter, and percent-encodes its name and value.
-    pub fn push(&mut self, name: &str, value: &str) {
+    pub(crate) fn push(&mut self, name: &str, value: &str) {
         self.text.extend(self.separator.replace('&'));
         self.text.extend(utf8_percent_encode(name, ENCODED));
         self.text.push('=');
@@ -38,23 +38,23 @@ impl Query {
 
     /// Adds a parameter and returns the query.
     #[must_use]
-    pub fn with(mut self, name: &str, value: &str) -> Self {
+    pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
         self.push(name, value);
         self
     }
 
     /// Returns the length of the text in bytes.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.text.len()
     }
 
     /// Returns true if the text is empty.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.text.is_empty()
     }
 
     /// Returns the path with all parameters.
-    pub fn into_text(self) -> String {
+    pub(crate) fn into_text(self) -> String {
         self.text
     }
 }

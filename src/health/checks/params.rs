@@ -10,7 +10,7 @@ use crate::model::settings::{self, Switches};
 
 /// The type of a health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CheckType {
+pub(crate) enum CheckType {
     /// Opens a TCP connection to the instance.
     Tcp,
     /// Sends a GET request to the instance.
@@ -22,7 +22,7 @@ pub enum CheckType {
 /// Settings for computing the average response time of the instances in a cluster. This average is also the pause
 /// between two rounds of health checks.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Smoothing {
+pub(crate) struct Smoothing {
     /// Lower limit of the average response time, in ms.
     pub min_ms: u32,
     /// Upper limit of the average response time, in ms. If `max_ms` is less than `min_ms`, the average is always
@@ -36,7 +36,7 @@ pub struct Smoothing {
 impl Smoothing {
     /// Returns the new average response time. `rt_ms` is the previous average, and `sample_ms` is the response time of
     /// the latest check.
-    pub fn next(&self, rt_ms: f64, sample_ms: f64) -> f64 {
+    pub(crate) fn next(&self, rt_ms: f64, sample_ms: f64) -> f64 {
         let next = self.factor * rt_ms + (1.0 - self.factor) * sample_ms;
         // Don't use `clamp` here. It panics if `min_ms` is greater than `max_ms`, and it returns NaN if `next` is NaN.
         // The settings of an operator can cause both.
@@ -46,7 +46,7 @@ impl Smoothing {
 
 /// Settings of all health checks.
 #[derive(Debug, Clone, PartialEq)]
-pub struct CheckParams {
+pub(crate) struct CheckParams {
     /// Whether instances are checked at all (switch `healthCheckEnabled`).
     pub enabled: bool,
     /// Services whose instances are checked even if `enabled` is false. This only applies to checks by TCP or MySQL,
@@ -93,7 +93,7 @@ impl From<&Switches> for CheckParams {
 impl CheckParams {
     /// Returns the settings for the average response time of checks of this type. The average is also the pause between
     /// two rounds of checks.
-    pub fn smoothing(&self, kind: CheckType) -> Smoothing {
+    pub(crate) fn smoothing(&self, kind: CheckType) -> Smoothing {
         match kind {
             CheckType::Tcp => self.tcp,
             CheckType::Http => self.http,
@@ -103,23 +103,23 @@ impl CheckParams {
 
     /// Returns whether a service may be checked by checks of the type `kind`. If health checks are switched off, only
     /// services in `whitelist` are still checked, and only by TCP and MySQL. Nacos does the same.
-    pub fn allows(&self, kind: CheckType, service: &str) -> bool {
+    pub(crate) fn allows(&self, kind: CheckType, service: &str) -> bool {
         self.enabled || (kind != CheckType::Http && self.whitelist.contains(service))
     }
 }
 
 /// The current settings of the health checks. Clones share the same settings, so all of them see a change.
 #[derive(Debug, Clone, Default)]
-pub struct SharedParams(Arc<RwLock<Arc<CheckParams>>>);
+pub(crate) struct SharedParams(Arc<RwLock<Arc<CheckParams>>>);
 
 impl SharedParams {
     /// Returns the current settings.
-    pub fn get(&self) -> Arc<CheckParams> {
+    pub(crate) fn get(&self) -> Arc<CheckParams> {
         self.0.read().clone()
     }
 
     /// Replaces the settings.
-    pub fn set(&self, params: CheckParams) {
+    pub(crate) fn set(&self, params: CheckParams) {
         *self.0.write() = Arc::new(params);
     }
 }

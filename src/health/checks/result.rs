@@ -4,7 +4,7 @@ use crate::model::check::Reason;
 
 /// Result of one health check.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum CheckResult {
+pub(crate) enum CheckResult {
     /// The instance works. The value is the response time in ms.
     Ok(f64),
     /// The instance didn't answer in time, or answered that it is overloaded.
@@ -23,7 +23,7 @@ impl CheckResult {
     /// All instances in a cluster of a service are checked together. The pause until the next checks is their average
     /// response time. Returns the response time in ms that this result adds to the average. `rt_ms` is the previous
     /// average. Checks without success count as slow, which makes the pause longer.
-    pub fn sample_ms(self, rt_ms: f64, max_ms: u32) -> f64 {
+    pub(crate) fn sample_ms(self, rt_ms: f64, max_ms: u32) -> f64 {
         match self {
             CheckResult::Ok(ms) => ms,
             CheckResult::Busy | CheckResult::Unknown => 2.0 * rt_ms,
@@ -62,7 +62,7 @@ impl From<CheckResult> for Finding {
 
 /// Counts the results of an instance's checks, to decide when its health changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct HealthTracker {
+pub(crate) struct HealthTracker {
     successes: u32,
     failures: u32,
     /// Whether enough successful checks in a row have confirmed that the instance is healthy. A failure that makes the
@@ -76,7 +76,7 @@ impl HealthTracker {
     /// Returns the health that has to be stored and sent to subscribers, or `None` if there is nothing to do. As in
     /// Nacos, a new instance that is already healthy is also reported once, after enough successful checks. If the
     /// caller can't store the new health, the next check returns it again.
-    pub fn record(&mut self, result: CheckResult, healthy: bool, check_times: u32) -> Option<bool> {
+    pub(crate) fn record(&mut self, result: CheckResult, healthy: bool, check_times: u32) -> Option<bool> {
         match result {
             CheckResult::Unknown => None,
             CheckResult::Ok(_) => {

@@ -24,7 +24,7 @@ use crate::registry::{CheckTimes, Service, Slot};
 const FIRST_RUN_MS: u64 = 2_000;
 
 /// A health check that is due now.
-pub struct Job {
+pub(crate) struct Job {
     /// Number of the instance in the schedule. The caller passes it to [`Schedule::finish`] together with the result.
     pub number: u64,
     /// The instance to check.
@@ -61,7 +61,7 @@ struct CheckedInstance {
 }
 
 /// Plans the health checks of all persistent instances.
-pub struct Schedule {
+pub(crate) struct Schedule {
     wheel: Wheel<ClusterId>,
     clusters: Map<ClusterId, CheckedCluster>,
     instances: Map<u64, CheckedInstance>,
@@ -80,7 +80,7 @@ fn kind_of(settings: Option<&ClusterSettings>) -> Option<CheckType> {
 
 impl Schedule {
     /// Creates a schedule without any instances. `now_ms` is the current time of the `AwakeClock`.
-    pub fn new(now_ms: u64) -> Self {
+    pub(crate) fn new(now_ms: u64) -> Self {
         Self {
             wheel: Wheel::new(now_ms),
             clusters: Map::default(),
@@ -102,7 +102,7 @@ impl Schedule {
     }
 
     /// Adds a new persistent instance, so that its health is checked regularly.
-    pub fn watch(&mut self, service: Arc<Service>, slot: Arc<Slot>, now_ms: u64, params: &CheckParams) {
+    pub(crate) fn watch(&mut self, service: Arc<Service>, slot: Arc<Slot>, now_ms: u64, params: &CheckParams) {
         self.last_number += 1;
         let id: ClusterId = (Arc::as_ptr(&service) as usize, slot.cluster().clone());
         if !self.clusters.contains_key(&id) {
@@ -122,7 +122,7 @@ impl Schedule {
     }
 
     /// Returns the health checks that are due at `now_ms`. Services for which another node is responsible are left out.
-    pub fn tick(&mut self, now_ms: u64, params: &CheckParams, is_owner: &dyn Fn(&str) -> bool) -> Vec<Job> {
+    pub(crate) fn tick(&mut self, now_ms: u64, params: &CheckParams, is_owner: &dyn Fn(&str) -> bool) -> Vec<Job> {
         let mut jobs = Vec::new();
         for (_, id) in self.wheel.tick(now_ms) {
             let Some(cluster) = self.clusters.get_mut(&id) else { continue };
@@ -152,7 +152,7 @@ impl Schedule {
 
     /// Handles the result of a health check. `number` comes from the [`Job`] of the check. Returns a command if the new
     /// health of the instance has to be stored.
-    pub fn finish(&mut self, number: u64, result: CheckResult, params: &CheckParams) -> Option<Command> {
+    pub(crate) fn finish(&mut self, number: u64, result: CheckResult, params: &CheckParams) -> Option<Command> {
         let instance = self.instances.get_mut(&number)?;
         let kind = instance.running.take()?;
         instance.was_skipped = false;

@@ -22,7 +22,7 @@ impl Access {
     /// Whether a request with this method may change something. The method alone doesn't decide this, because old
     /// clients register instances with `GET`. Routes that are open to everybody, such as the login, never count as
     /// changes.
-    pub fn changes(self, method: &Method) -> bool {
+    pub(crate) fn changes(self, method: &Method) -> bool {
         match self {
             Access::Open | Access::OpenWithout(_) => false,
             Access::Naming(action, _) | Access::Fixed(action, _) | Access::Accounts(action) => action == Action::Write,

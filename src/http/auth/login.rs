@@ -26,7 +26,7 @@ struct LoginAnswer<'a> {
 /// Checks the user name and the password in the request, and answers with a token for that user. The password is
 /// checked even if the request also carries a valid token. In that case Nacos ignores the password and answers for the
 /// user of the token.
-pub fn login(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn login(call: &Call<'_>) -> Result<Step> {
     let attempt = attempt(call)?;
     // The client asks another member. The console has a login of its own, because operators need this member's pages.
     if call.admitted()?.standing() == Standing::Behind && !accounts::gets_stand_in(call.app, &attempt) {

@@ -28,7 +28,7 @@ pub(crate) const UNCERTIFIED: HeaderName = HeaderName::from_static("nacre-uncert
 ///
 /// The caller has to look up the host name in the DNS again. Only then can this node decide whether the request really
 /// comes from the member.
-pub fn moved_host(app: &App, headers: &HeaderMap, ip: IpAddr) -> Option<Arc<Host>> {
+pub(crate) fn moved_host(app: &App, headers: &HeaderMap, ip: IpAddr) -> Option<Arc<Host>> {
     app.cluster.as_ref()?;
     let claimed = headers.get(REQUEST_SOURCE)?.to_str().ok()?;
     let host = app.members.host(claimed).filter(|host| !host.is_at(ip))?;
@@ -45,7 +45,7 @@ pub fn moved_host(app: &App, headers: &HeaderMap, ip: IpAddr) -> Option<Arc<Host
 impl Auth {
     /// Whether a request with these headers, on a connection from `ip`, comes from a member of this cluster. The server
     /// identity (the secret header of the members) is checked even if authentication is off.
-    pub fn is_peer(&self, app: &App, headers: &HeaderMap, ip: IpAddr) -> bool {
+    pub(crate) fn is_peer(&self, app: &App, headers: &HeaderMap, ip: IpAddr) -> bool {
         let policy = self.policy();
         match &policy.identity {
             _ if headers.contains_key(UNCERTIFIED) => false,
@@ -62,7 +62,7 @@ impl Auth {
     /// Whether a request that [comes from a member](Self::is_peer) may report the state of the member at `address`.
     /// Usually the connection must come from an IP address of the reported member. This isn't checked if the members
     /// share a secret header, or if the setting `nacre.cluster.check-peers` is `false`.
-    pub fn speaks_for(&self, app: &App, address: &str, ip: IpAddr) -> bool {
+    pub(crate) fn speaks_for(&self, app: &App, address: &str, ip: IpAddr) -> bool {
         let policy = self.policy();
         policy.identity.is_some() || !policy.check_peers || app.members.is_from(address, ip)
     }
@@ -74,7 +74,7 @@ impl Auth {
     /// these routes, because [`admit`](Self::admit) checks the login later.
     ///
     /// Only members may send very large request bodies. So the router calls this function before it reads the body.
-    pub fn refuse_stranger(
+    pub(crate) fn refuse_stranger(
         &self,
         app: &App,
         access: Access,

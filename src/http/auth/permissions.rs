@@ -20,7 +20,7 @@ struct ListedPermission {
 
 /// Handles `GET permissions`: answers with one page of all permissions. With the parameter `role`, only the permissions
 /// of this role are listed.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     let (all, is_role) = (accounts::permissions(call.app).into_iter(), forms::selection(call, call.params.raw("role")));
     let selected = all.filter(|(role, ..)| is_role(role));
     forms::page(call, selected.map(|(role, resource, action)| ListedPermission { role, resource, action }))
@@ -33,14 +33,14 @@ pub(in crate::http) fn exists(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.
-pub fn permit(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn permit(call: &Call<'_>) -> Result<Step> {
     let permission = permission(call)?;
     let done = forms::done(call, "add permission ok!");
     call.change(|app, by| async move { accounts::permit(&app, &by, permission).await.map(|()| Step::Answer(done)) })
 }
 
 /// Handles `DELETE permissions`: removes a permission from a role.
-pub fn forbid(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn forbid(call: &Call<'_>) -> Result<Step> {
     let permission = permission(call)?;
     let done = forms::done(call, "delete permission ok!");
     call.change(|app, by| async move { accounts::forbid(&app, &by, permission).await.map(|()| Step::Answer(done)) })

@@ -19,7 +19,7 @@ struct ListedRole {
 
 /// Handles `GET roles`: answers with one page of all pairs of a role and a user. With the parameter `username`, only
 /// the roles of this user are listed. Nacos 3.x also filters them by `role`.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     let is_user = forms::selection(call, forms::subject(call, "username")?);
     let is_role = forms::selection(call, call.params.raw("role"));
     let is_wanted = |(role, user): &(Arc<str>, Arc<str>)| is_user(user) && (!forms::is_of_3x(call) || is_role(role));
@@ -29,14 +29,14 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET roles/search`: answers with the roles whose name contains the given text. As in Nacos, a role appears
 /// once for each user who has it.
-pub fn search(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn search(call: &Call<'_>) -> Result<Step> {
     let part = call.present("role")?;
     let names = accounts::roles(call.app).into_iter().map(|(role, _)| role);
     forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 
 /// Handles `POST roles`: gives a role to an existing user. Nobody can get the admin role in this way.
-pub fn grant(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn grant(call: &Call<'_>) -> Result<Step> {
     let (role, user) = (call.present("role")?.into(), forms::required_subject(call, "username")?.into());
     let done = forms::done(call, "add role ok!");
     call.change(|app, by| async move { accounts::grant(&app, &by, role, user).await.map(|()| Step::Answer(done)) })
@@ -44,7 +44,7 @@ pub fn grant(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE roles`: takes a role away from one user, or from all users if the request names no user. The admin
 /// role can't be taken away.
-pub fn revoke(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn revoke(call: &Call<'_>) -> Result<Step> {
     let role = call.present("role")?.into();
     let user = forms::subject(call, "username")?.filter(|name| !name.is_empty()).map(Arc::<str>::from);
     let done = forms::done(call, &format!("delete role of user {} ok!", user.as_deref().unwrap_or_default()));

@@ -29,7 +29,7 @@ pub(in crate::http) const FORWARDED_PROTO: HeaderName = HeaderName::from_static(
 
 /// Handles `POST login`: begins a session of the web console. The password is checked in the same way as in the login
 /// API.
-pub fn login(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn login(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
     let cookie = Cookie::of_session(call);
     check_login(call, attempt(call)?, Purpose::Session, move |app, proof| {
@@ -38,7 +38,7 @@ pub fn login(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `POST logout`: ends a session of the web console. The answer tells the browser to delete the cookie.
-pub fn logout(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn logout(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
     Ok(Step::Answer(Reply::ok().with_cookie(Cookie::of_session(call).set("", 0)?)))
 }
@@ -53,7 +53,7 @@ fn require_console(call: &Call<'_>) -> Result<()> {
 /// Returns a cookie with a new token if more than half of the session's lifetime is over.
 ///
 /// Only tokens of the web console are renewed. A token of the login API ends at the time that it names.
-pub fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
+pub(crate) fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
     let user = call.caller.user().filter(|user| !outsiders::is_outsider(call.app, user))?;
     let claims = accounts::read_token(call.app, token(call)?)?;
     let ttl_s = call.app.auth.policy().tokens.ttl_s();
@@ -77,7 +77,7 @@ pub(super) fn is_accepted(call: &Call<'_>) -> bool {
 }
 
 /// Returns the value of the cookie `name` in these request headers.
-pub fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+pub(crate) fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let all = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = all.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(known, _)| *known == name).map(|(_, value)| value)
@@ -127,7 +127,7 @@ impl Cookie {
 
 /// Whether the client uses `https`. The request was then decrypted by a proxy or by the server of this node. Both add
 /// the header `X-Forwarded-Proto`.
-pub fn is_https(headers: &HeaderMap) -> bool {
+pub(crate) fn is_https(headers: &HeaderMap) -> bool {
     let scheme = headers.get(FORWARDED_PROTO).and_then(|scheme| scheme.to_str().ok()).unwrap_or_default();
     scheme.split(',').next().is_some_and(|first| first.trim().eq_ignore_ascii_case("https"))
 }

@@ -22,7 +22,7 @@ struct ListedUser {
 
 /// Handles `GET users`: answers with one page of all users, in the order in which they were created. Only Nacos 3.x
 /// filters them by `username`.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     let listed = |(username, _)| ListedUser { username, password: "" };
     let wanted = if forms::is_of_3x(call) { forms::subject(call, "username")? } else { None };
     let is_selected = forms::selection(call, wanted);
@@ -30,14 +30,14 @@ pub fn list(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET users/search`: answers with the user names that contain the given text.
-pub fn search(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn search(call: &Call<'_>) -> Result<Step> {
     let part = forms::required_subject(call, "username")?;
     let names = accounts::users(call.app).into_iter().map(|(name, _)| name);
     forms::data(call, &names.filter(|name| name.contains(part)).collect::<Vec<_>>())
 }
 
 /// Handles `POST users`: creates a user without any role.
-pub fn create(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     let user = forms::required_subject(call, "username")?.into();
     let password = forms::required_subject(call, "password")?.into();
     let done = forms::done(call, "create user ok!");
@@ -57,7 +57,7 @@ pub(in crate::http) fn first_admin(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `PUT users`: sets a new password. Users can change their own password, and admins can change all passwords.
-pub fn change_password(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn change_password(call: &Call<'_>) -> Result<Step> {
     let (user, password) = (forms::required_subject(call, "username")?.into(), call.present("newPassword")?.into());
     let (done, is_of_3x) = (forms::done(call, "update user ok!"), forms::is_of_3x(call));
     call.change(|app, by| async move {
@@ -69,7 +69,7 @@ pub fn change_password(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `DELETE users`: deletes a user together with the user's roles. Admins can't be deleted.
-pub fn delete(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn delete(call: &Call<'_>) -> Result<Step> {
     let user = forms::required_subject(call, "username")?.into();
     let done = forms::done(call, "delete user ok!");
     call.change(|app, by| async move { accounts::delete_user(&app, &by, user).await.map(|()| Step::Answer(done)) })

@@ -19,7 +19,7 @@ fn answer_bool(value: bool) -> Result<Step> {
 /// Handles `GET namespaces`: answers with the list of all namespaces. As in Nacos, `show=all` selects the details of
 /// the single namespace in `namespaceId`. With `checkNamespaceIdExist=true`, the answer says whether the namespace in
 /// `customNamespaceId` exists.
-pub fn show(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
     let count = namespaces::configuration_counts(call.app, &*call.admitted()?);
     let one = call.params.raw("show") == Some("all");
     let check = call.params.raw("checkNamespaceIdExist") == Some("true");
@@ -67,7 +67,7 @@ fn label_text(call: &Call<'_>, name: &str, failure: &str) -> Result<LabelText> {
 
 /// Handles `POST namespaces`: creates a namespace. The answer is `false` if the ID is invalid or exists already. If the
 /// ID is blank, the namespace gets a random one.
-pub fn create(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     call.present("customNamespaceId")?;
     let name = call.present("namespaceName")?;
     let Ok(id) = namespaces::new_id(call.params.given("customNamespaceId")) else { return answer_bool(false) };
@@ -77,7 +77,7 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT namespaces`: changes the name and the description of a namespace. As in Nacos, the answer is `true`
 /// even if the namespace doesn't exist.
-pub fn rename(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn rename(call: &Call<'_>) -> Result<Step> {
     let (id, name) = (call.present("namespace")?.into(), call.present("namespaceShowName")?);
     let text = label_text(call, name, "Namespace update failed")?;
     call.change(|app, by| async move { namespaces::rename(&app, &by, id, text).await.and(answer_bool(true)) })
@@ -85,7 +85,7 @@ pub fn rename(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE namespaces`: deletes the name and the description of a namespace, but not its services. As in Nacos,
 /// the answer is `true` even if the namespace doesn't exist.
-pub fn remove(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn remove(call: &Call<'_>) -> Result<Step> {
     let id = call.present("namespaceId")?.into();
     call.change(|app, by| async move { namespaces::remove(&app, &by, id).await.and(answer_bool(true)) })
 }

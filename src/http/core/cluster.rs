@@ -33,13 +33,13 @@ pub(in crate::http) fn own_entry(call: &Call<'_>) -> Vec<u8> {
 }
 
 /// Handles `GET self`: answers with the entry of this node in the list of members.
-pub fn own(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn own(call: &Call<'_>) -> Result<Step> {
     Step::json(wrapped::success(&own_entry(call)))
 }
 
 /// Handles `GET nodes`: answers with the list of members. The parameter `keyword` selects those whose address begins
 /// with it.
-pub fn nodes(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn nodes(call: &Call<'_>) -> Result<Step> {
     let keyword = call.params.optional("keyword", "");
     let mut out = Vec::new();
     write_members(call, |one| one.address().starts_with(keyword), &mut out);
@@ -47,7 +47,7 @@ pub fn nodes(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET simple/nodes`: answers with the addresses of the members that are up.
-pub fn simple_nodes(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn simple_nodes(call: &Call<'_>) -> Result<Step> {
     let all = call.app.members.listed();
     let up = all.iter().filter(|one| one.state == State::Up);
     let mut out = b"[".to_vec();
@@ -58,7 +58,7 @@ pub fn simple_nodes(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET health`: answers with the state of this node in the list of members. This state is `UP` even while the
 /// node refuses clients.
-pub fn health(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn health(call: &Call<'_>) -> Result<Step> {
     Step::json(wrapped::success_text(member::state_word(call.app.members.own().state)))
 }
 
@@ -82,7 +82,7 @@ fn json_body<'a>(call: &Call<'a>) -> Result<&'a [u8]> {
 
 /// Handles `POST report`: receives the state of the member that sends the request. The answer is `false` if the report
 /// is about another member, or about an address that is not in the list of members.
-pub fn report(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn report(call: &Call<'_>) -> Result<Step> {
     let Some(member) = member::report(json_body(call)?)? else {
         return Step::json(wrapped::illegal("Node information is illegal"));
     };
@@ -97,7 +97,7 @@ pub fn report(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `POST server/leave`: removes members from the cluster. A node goes on showing itself.
-pub fn leave(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn leave(call: &Call<'_>) -> Result<Step> {
     let notify = call.boolean("notifyOtherMembers", true)?;
     let addresses = member::addresses(json_body(call)?)?;
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
@@ -109,7 +109,7 @@ pub fn leave(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST switch/lookup`: from now on, this node reads the list of members from `cluster.conf` or from an
 /// address server. After a restart, the node uses the configured source again.
-pub fn switch_lookup(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn switch_lookup(call: &Call<'_>) -> Result<Step> {
     let name = call.present("type")?;
     let Some(to) = Lookup::parse(name) else {
         let message = format!("The addressing mode exists : {name}, just support : [[file, address-server]]");

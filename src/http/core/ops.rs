@@ -12,21 +12,21 @@ use crate::wire::bounds::check_row_text;
 use crate::wire::wrapped;
 
 /// Handles `PUT log`: sets the log level of a part of the program. As in Nacos, the answer is the text `200`.
-pub fn log(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn log(call: &Call<'_>) -> Result<Step> {
     levels::set_core(call.present("logName")?, call.present("logLevel")?);
     Ok(Step::Answer(Reply::text("200")))
 }
 
 /// Handles `GET idInfo`: answers with the ID generators of the configuration service. nacre has none, because it
 /// derives its numbers from keys and times.
-pub fn id_info(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn id_info(_: &Call<'_>) -> Result<Step> {
     Step::json(wrapped::success(b"{}"))
 }
 
 /// Handles `POST raft`: carries out a command for the Raft group. The only command is `{"command": "doSnapshot"}`.
 /// Nacos also has commands to change the members and the leader. nacre needs none, because the group follows the list
 /// of members and elects its leader by itself.
-pub fn raft(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn raft(call: &Call<'_>) -> Result<Step> {
     check_row_text("a command", call.body)?;
     let unreadable = |fault| Error::Refused(format!("the command is not readable: {fault}"));
     let request: Map<String, Value> = serde_json::from_slice(call.body).map_err(unreadable)?;

@@ -12,7 +12,7 @@ use crate::http::reply::Reply;
 
 /// Handles `POST raft`: passes a message to the Raft group and returns the answer. [`crate::consensus`] defines the
 /// format.
-pub fn ask(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn ask(call: &Call<'_>) -> Result<Step> {
     let group = call.app.consensus.clone().ok_or_else(|| Error::Refused("this node stands alone".into()))?;
     let body = Bytes::copy_from_slice(call.body);
     let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());

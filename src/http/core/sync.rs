@@ -17,7 +17,7 @@ use crate::http::reply::Reply;
 const SHORT_BYTES: usize = 64 << 10;
 
 /// Handles `POST sync`: passes a message to [`Cluster::handle`] and returns the answer.
-pub fn answer(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn answer(call: &Call<'_>) -> Result<Step> {
     // A node without a cluster can't check who has sent this message, so it refuses the message without decoding it.
     // Decoding would set the cluster clock to the time in the message, if that time is later. With a forged message,
     // anybody could move the clock far into the future.

@@ -37,7 +37,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// Handles `POST /v1/cs/configs/listener`: answers with the keys whose texts differ from those that the client has. If
 /// there are none, the answer waits for a change, and is empty when the client's time is over.
-pub fn listen(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn listen(call: &Call<'_>) -> Result<Step> {
     let cached = cached(call)?;
     let asked = header(call, TIMEOUT).map(waiting_time).transpose()?;
     let may_wait = header(call, NO_WAITING) != Some("true");

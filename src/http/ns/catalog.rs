@@ -3,7 +3,7 @@
 
 mod services;
 
-pub use services::services;
+pub(crate) use services::services;
 pub(in crate::http) use services::{in_full, matching, summary};
 
 use std::collections::HashSet;
@@ -19,7 +19,7 @@ use crate::wire::answer::check_hosts;
 use crate::wire::catalog::{self as shape, CheckTimes, ClusterPart, Listed};
 
 /// Handles `GET catalog/service`: answers with the settings of a service and of its clusters.
-pub fn service(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn service(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let service = call.find(&named)?.ok_or_else(|| not_found(&named))?;
     let view = service.view();
@@ -34,7 +34,7 @@ pub fn service(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET catalog/instances`: answers with one page of the instances of a cluster. All persistent instances come
 /// before the ephemeral ones. Both kinds are sorted by IP address and port.
-pub fn instances(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn instances(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let cluster = argument::text(call, "clusterName")?;
     let (page_no, page_size) = (argument::integer(call, "pageNo")?, argument::integer(call, "pageSize")?);
@@ -68,7 +68,7 @@ pub(in crate::http) fn cut(page_no: i64, page_size: i64, count: usize) -> Result
 const UNCHECKED_MS: i64 = 2_000;
 
 /// Handles `GET catalog/rt/service`: answers how long the health checks by this node take in each cluster of a service.
-pub fn response_times(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn response_times(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let unknown = || Error::Input("request service doesn't exist".into());
     let service = call.find(&named)?.ok_or_else(unknown)?;

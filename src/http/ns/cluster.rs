@@ -10,7 +10,7 @@ use crate::wire::{checker, metadata, number};
 
 /// Handles `PUT cluster`: replaces the settings of a cluster within a service. The cluster is created if it doesn't
 /// exist, but the service must exist.
-pub fn update(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     update_with_ports(call, |port| port != 0)
 }
 

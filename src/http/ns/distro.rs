@@ -125,7 +125,7 @@ fn check_names<'d>(registry: &Registry, data: impl IntoIterator<Item = &'d Datum
 
 /// Handles `PUT distro/datum`: a Nacos node sends the instances of services that have changed. A body without any
 /// service is accepted, because Nacos would repeat a refused request again and again.
-pub fn push(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn push(call: &Call<'_>) -> Result<Step> {
     let registry = call.app.registry.clone();
     with_body(call, move |body| pushed(&registry, body))
 }
@@ -140,7 +140,7 @@ fn pushed(registry: &Registry, body: &[u8]) -> Result<Option<NacosRequest>> {
 /// Handles `PUT distro/checksum`: a Nacos node sends the checksums of all services that it owns. If a checksum differs,
 /// this node requests the service from the address in the parameter `source`. That address must belong to another
 /// member. Otherwise anybody could make this node send requests to any address.
-pub fn checksum(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn checksum(call: &Call<'_>) -> Result<Step> {
     if call.app.cluster.is_none() {
         return no_such_api(call);
     }
@@ -155,7 +155,7 @@ pub fn checksum(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET distro/datum`: a Nacos node requests the instances of the services that the body names.
-pub fn fetch(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn fetch(call: &Call<'_>) -> Result<Step> {
     with_body(call, wanted)
 }
 
@@ -170,7 +170,7 @@ fn wanted(body: &[u8]) -> Result<Option<NacosRequest>> {
 
 /// Handles `GET distro/datums`: answers with the instances of all services. A Nacos node sends this request when it
 /// starts.
-pub fn snapshot(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn snapshot(call: &Call<'_>) -> Result<Step> {
     match PeerCall::of(call) {
         Some(peer_call) => Ok(peer_call.send(NacosRequest::FetchAll)),
         None => no_such_api(call),

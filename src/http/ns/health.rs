@@ -9,7 +9,7 @@ use crate::http::change::ok;
 use crate::model::{DEFAULT_CLUSTER, InstanceKey};
 
 /// Handles `PUT health/instance` and `PUT health`: marks an instance as healthy or unhealthy.
-pub fn set(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn set(call: &Call<'_>) -> Result<Step> {
     let missing = || Error::Input("Param 'healthy' is required.".into());
     let healthy = call.word("healthy").or_else(|| call.word("valid")).ok_or_else(missing)?;
     let service = call.service_unchecked()?;
@@ -23,7 +23,7 @@ pub fn set(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET health/server`: answers with a short text that contains the number of services. Load balancers use this
 /// path as a health check.
-pub fn server(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn server(call: &Call<'_>) -> Result<Step> {
     let (count, port) = (services::count(call.app).services, call.app.port);
     let (text, store) =
         ("Hello! I am Nacos-Naming and healthy! total services:", if call.is_like_2() { "" } else { "raft " });

@@ -4,9 +4,9 @@
 mod list;
 mod metadata;
 
-pub use list::{list, list_of};
+pub(crate) use list::{list, list_of};
 pub(in crate::http) use metadata::change_metadata;
-pub use metadata::{merge_metadata, remove_metadata};
+pub(crate) use metadata::{merge_metadata, remove_metadata};
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub(in crate::http) fn is_ephemeral(call: &Call<'_>) -> bool {
 }
 
 /// Handles `POST instance`: registers an instance (`spec/instance-api.md` 5.1).
-pub fn register(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn register(call: &Call<'_>) -> Result<Step> {
     let request = described(call)?;
     call.change(|app, by| async move { instances::register(&app, &by, request).await.map(ok) })
 }
@@ -93,7 +93,7 @@ pub(in crate::http) fn may_be_update(call: &Call<'_>) -> bool {
 
 /// Handles `DELETE instance`: removes an instance (`spec/instance-api.md` 5.2). The answer is the same if the instance
 /// doesn't exist.
-pub fn deregister(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn deregister(call: &Call<'_>) -> Result<Step> {
     // Nacos checks these first.
     call.ip().and_then(|_| call.integer("port")).and_then(|_| call.decimal("weight"))?;
     let request = addressed(call)?;
@@ -103,7 +103,7 @@ pub fn deregister(call: &Call<'_>) -> Result<Step> {
 /// Handles `PUT instance`: replaces an instance (`spec/instance-api.md` 5.3). If the instance doesn't exist, Java
 /// clients from version 1.0.0 on get an error. For all other clients the request creates the instance. Services of
 /// connected clients, and the dialect of Nacos 2, have other rules.
-pub fn replace(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn replace(call: &Call<'_>) -> Result<Step> {
     let request = Request { may_create: !call.agent().is_modern_java(), ..described(call)? };
     call.change(|app, by| async move { instances::update(&app, &by, request, Verb::Put).await.map(ok) })
 }
@@ -116,7 +116,7 @@ pub(in crate::http) fn reset_override(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PATCH instance`: changes the given properties of an instance and keeps all others (`spec/instance-api.md`
 /// 5.4).
-pub fn patch(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn patch(call: &Call<'_>) -> Result<Step> {
     patch_in(call, call.dialect())
 }
 
@@ -136,7 +136,7 @@ pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Ste
 }
 
 /// Handles `GET instance`: answers with the properties of one instance (`spec/instance-api.md` 5.5).
-pub fn detail(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
     let (named, slot) = named_instance(call)?;
     let mut body = Vec::new();
     shape::write_detail(&host(&(slot.clone(), slot.instance())), &named.name, &mut body);
@@ -175,7 +175,7 @@ pub(in crate::http) fn is_about_ephemeral(call: &Call<'_>) -> bool {
 /// Handles `GET instance/statuses`: answers with the health of all instances of a service (`spec/instance-api.md`
 /// 5.11). Nacos nodes send this request to each other. They name the service by the parameter `key`, which has the form
 /// `namespace##group@@name`.
-pub fn statuses(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn statuses(call: &Call<'_>) -> Result<Step> {
     let key = call.params.get("key").ok_or_else(|| missing("key", "String"))?;
     let mut parts = key.split("##");
     let (namespace, name) = match (parts.next(), parts.next()) {
@@ -190,7 +190,7 @@ pub fn statuses(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `PUT instance/beat`: the heartbeat of an instance (`spec/instance-api.md` 5.8).
-pub fn beat(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn beat(call: &Call<'_>) -> Result<Step> {
     beat_of(call, |call| call.service())
 }
 
@@ -202,7 +202,7 @@ pub fn beat(call: &Call<'_>) -> Result<Step> {
 ///
 /// If the instance is unknown, a full heartbeat registers it. The answer to a light heartbeat says that the instance is
 /// unknown, and the client then registers it.
-pub fn beat_of<'c>(
+pub(crate) fn beat_of<'c>(
     call: &'c Call<'_>,
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Result<Step> {

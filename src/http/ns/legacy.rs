@@ -14,12 +14,12 @@ use crate::model::DEFAULT_NAMESPACE;
 use crate::wire::agent::{ClientType, Version};
 
 /// Handles `GET api/srvIPXT`: answers with the instances of a service.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     instance::list_of(call, call.dom()?)
 }
 
 /// Handles `GET api/clientBeat`: the heartbeat of an instance.
-pub fn beat(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn beat(call: &Call<'_>) -> Result<Step> {
     instance::beat_of(call, |call| call.dom())
 }
 
@@ -36,7 +36,7 @@ struct DomNames<T> {
 ///
 /// Up to version 1.0.1, the DNS server of the Nacos project (`Nacos-DNS`) expects a plain list of names. If its request
 /// doesn't name a namespace, it gets the services of `public`.
-pub fn all_names(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn all_names(call: &Call<'_>) -> Result<Step> {
     let agent = call.agent();
     let is_old_dns = agent.client == ClientType::Dns && agent.version <= Version(1, 0, 1);
     // The router has checked that the user may read the namespace in `namespaceId`. So the answer must not contain any

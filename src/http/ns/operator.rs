@@ -1,8 +1,8 @@
 //! Handles requests to `/v1/ns/operator`, which show the state of this node and change log levels and switches
 //! (`spec/operator-api.md` 1). Clients and probes also ask there whether the node works.
 
-pub mod members;
-pub mod switches;
+pub(crate) mod members;
+pub(crate) mod switches;
 
 use crate::api::{App, services};
 use crate::error::{Error, Result};
@@ -20,7 +20,7 @@ const MANY_SERVICES: usize = 512;
 
 /// Handles `GET metrics`: answers with the status of this node, the number of services and instances, and the load of
 /// the machine. Clients use this request to check whether a node works.
-pub fn metrics(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn metrics(call: &Call<'_>) -> Result<Step> {
     let (app, status) = (call.app.clone(), call.app.status(call.switches));
     if !app.is_member() || services::count(&app).services <= MANY_SERVICES {
         return metrics_of(&app, status);
@@ -46,7 +46,7 @@ fn metrics_of(app: &App, status: ServerStatus) -> Result<Step> {
 }
 
 /// Handles `GET restore`: answers what this node restored from its store at the last start. Nacos has no such path.
-pub fn restore(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn restore(call: &Call<'_>) -> Result<Step> {
     #[derive(serde::Serialize)]
     struct Answer<'a> {
         #[serde(flatten)]
@@ -61,7 +61,7 @@ pub fn restore(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET push/state`: answers how many notifications were sent to subscribers and how many of them failed
 /// (`spec/push.md` 5). With the parameter `detail`, the answer also contains the notifications that subscribers have
 /// not acknowledged yet. With `reset`, this node stops repeating them.
-pub fn push_state(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn push_state(call: &Call<'_>) -> Result<Step> {
     let (detail, reset) = (call.boolean("detail", false)?, call.boolean("reset", false)?);
     if reset && cors::is_foreign(&call.app.live, call.method, call.headers) {
         return Ok(Step::Answer(Reply::foreign_page(call.path)));
@@ -76,7 +76,7 @@ pub fn push_state(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `PUT log`: sets the log level of a part of the program.
-pub fn log(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn log(call: &Call<'_>) -> Result<Step> {
     levels::set_naming(call.present("logName")?, call.present("logLevel")?);
     Ok(Step::Answer(Reply::ok()))
 }

@@ -5,6 +5,6 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 
 /// Refuses a request of the old replication protocol, with the message of Nacos.
-pub fn stopped(_: &Call<'_>) -> Result<Step> {
+pub(crate) fn stopped(_: &Call<'_>) -> Result<Step> {
     Err(Error::Refused("old raft protocol already stop".into()))
 }

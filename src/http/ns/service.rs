@@ -4,8 +4,8 @@ mod list;
 mod status;
 
 pub(in crate::http) use list::names_of_page;
-pub use list::{list, names, subscribers};
-pub use status::{checksum, status};
+pub(crate) use list::{list, names, subscribers};
+pub(crate) use status::{checksum, status};
 
 use super::argument;
 use crate::api::services;
@@ -17,7 +17,7 @@ use crate::model::{Selector, ServiceSettings};
 use crate::wire::{metadata, number, selector, service as shape};
 
 /// Handles `POST service`: creates a service. It is an error if the service exists already.
-pub fn create(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     let key = argument::service(call)?.key();
     let settings = settings_of(call, threshold(call)?);
     // As in Nacos, a wrong name is reported before unreadable settings.
@@ -26,14 +26,14 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `DELETE service`: removes a service with its clusters and instances.
-pub fn delete(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn delete(call: &Call<'_>) -> Result<Step> {
     let key = argument::service(call)?.key();
     call.change(|app, by| async move { services::delete(&app, &by, key).await.map(ok) })
 }
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. The request must
 /// contain the threshold. If it contains no metadata or no selector, the old ones are deleted.
-pub fn update(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     let key = call.service_unchecked()?.key();
     let settings = settings_of(call, lenient_threshold(call.params.required("protectThreshold")?)?);
     let settings = settings.or_else(|unreadable| services::require_known(call.app, &key).and(Err(unreadable)))?;
@@ -41,7 +41,7 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.
-pub fn detail(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
     let named = argument::service(call)?;
     let service = call.find(&named)?.ok_or_else(|| not_found(&named))?;
     let view = service.view();

@@ -78,7 +78,7 @@ impl Reply {
     }
 
     /// Tells a client that a configuration doesn't exist. It then deletes its local copy.
-    pub fn no_config() -> Self {
+    pub(crate) fn no_config() -> Self {
         Self::new(StatusCode::NOT_FOUND, Some(FORWARDED), "config data not exist\n").never_stored()
     }
 

@@ -11,7 +11,7 @@ use crate::error::{Error, Refusal};
 
 /// The reason why a request to the API of Nacos 2.x or 3.x has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The request lacks a parameter.
     MissingParameter,
     /// A parameter has a value that isn't allowed.

@@ -16,18 +16,18 @@ use crate::wire::v2::{self as shape, HostJson};
 pub(in crate::http) const ADDRESS: [&str; 3] = ["serviceName", "ip", "port"];
 
 /// Handles `POST instance`: registers an instance.
-pub fn register(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn register(call: &Call<'_>) -> Result<Step> {
     confirm(call, &ADDRESS, instance::register)
 }
 
 /// Handles `DELETE instance`: removes an instance. The answer is the same if the instance doesn't exist.
-pub fn deregister(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn deregister(call: &Call<'_>) -> Result<Step> {
     confirm(call, &ADDRESS, instance::deregister)
 }
 
 /// Handles `PUT instance`: changes the given properties of an instance and keeps all others. Nacos also resets the
 /// weight and `enabled` if the request doesn't contain them.
-pub fn update(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     confirm(call, &ADDRESS, instance::patch)
 }
 
@@ -37,7 +37,7 @@ pub(in crate::http) fn patch(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET instance`: answers with the properties of one instance.
-pub fn detail(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
     handle(call, &ADDRESS, |call| show(call, shape::instance))
 }
 
@@ -72,7 +72,7 @@ pub(in crate::http) fn flag(call: &Call<'_>, name: &str) -> Result<Option<bool>>
 
 /// Handles `GET instance/list`: answers with the instances of a service. If the service doesn't exist, the list is
 /// empty. Unlike in Nacos, a client can't subscribe to changes by this request.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| list_of(call, ListForm::V2))
 }
 
@@ -87,6 +87,6 @@ pub(in crate::http) fn list_of(call: &Call<'_>, form: ListForm) -> Result<Step> 
 }
 
 /// Handles `PUT health` and `PUT health/instance`: marks an instance as healthy or unhealthy.
-pub fn set_health(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn set_health(call: &Call<'_>) -> Result<Step> {
     confirm_or(Failure::HealthNotSet, call, &["healthy", "serviceName", "ip", "port"], health::set)
 }

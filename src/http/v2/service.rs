@@ -20,7 +20,7 @@ fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
 
 /// Handles `POST service`: creates a service. It is an error if the service exists already. The parameter `ephemeral`
 /// has no effect, because a service can have ephemeral and persistent instances at the same time.
-pub fn create(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     confirm(call, &["serviceName"], |call| {
         let (key, settings) = (call.service_unchecked()?.key(), settings(call)?);
         call.change(|app, by| async move { services::create(&app, &by, key, settings).await.map(ok) })
@@ -28,7 +28,7 @@ pub fn create(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `DELETE service`: removes a service. Unlike the 1.x API, this refuses to remove a service with instances.
-pub fn delete(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn delete(call: &Call<'_>) -> Result<Step> {
     confirm(call, &["serviceName"], |call| {
         let key = call.service_unchecked()?.key();
         call.change(|app, by| async move { services::delete_if_empty(&app, &by, key).await.map(ok) })
@@ -37,7 +37,7 @@ pub fn delete(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. What the request
 /// doesn't contain gets its default value.
-pub fn update(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     confirm(call, &["serviceName"], |call| {
         let (key, settings) = (call.service()?.key(), settings(call)?);
         call.change(|app, by| async move { services::update(&app, &by, key, settings).await.map(ok) })
@@ -45,7 +45,7 @@ pub fn update(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET service`: answers with the settings of a service and of its clusters.
-pub fn detail(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| show(call, Api::V2))
 }
 
@@ -65,7 +65,7 @@ pub(in crate::http) fn describe<'a>(api: Api, service: &'a Service, view: &'a Se
 }
 
 /// Handles `GET service/list`: answers with one page of the names of all services in a group.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     handle(call, &[], |call| {
         let (page_no, page_size) = (call.integer_or("pageNo", 1)?, call.integer_or("pageSize", USUAL_PAGE)?);
         let (names, count) = service::names_of_page(call, page_no.into(), page_size.into())?;

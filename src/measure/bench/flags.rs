@@ -34,7 +34,7 @@ const MAX_CLIENTS: u32 = 25_000;
 
 /// A durability mode of the server. It decides what an acknowledged write survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
-pub enum Mode {
+pub(crate) enum Mode {
     /// Acknowledged writes survive a power loss
     Synced,
     /// Acknowledged writes survive a killed process
@@ -47,7 +47,7 @@ pub enum Mode {
 
 impl Mode {
     /// The name that `nacre serve --durability` accepts.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Synced => "synced",
             Self::Written => "written",
@@ -59,7 +59,7 @@ impl Mode {
 
 /// A part of `nacre bench` that can be run alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Part {
+pub(crate) enum Part {
     /// Requests per second, latency and CPU time, compared with a minimal HTTP server
     Rates,
     /// Time to restart after a kill, memory and disk space, for several numbers of instances
@@ -85,7 +85,7 @@ pub enum Part {
 
 /// Flags of `nacre bench`.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
-pub struct BenchFlags {
+pub(crate) struct BenchFlags {
     /// How long to send requests in each measurement; the part persistence uses fractions of it
     #[arg(long, value_name = "SPAN", default_value = "2s", value_parser = span, help_heading = "Sizes")]
     pub seconds: Duration,
@@ -151,7 +151,7 @@ pub struct BenchFlags {
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[command(next_help_heading = "The parts lightness and instructions")]
 #[non_exhaustive]
-pub struct LightnessFlags {
+pub(crate) struct LightnessFlags {
     /// Measure a node at rest with this many connected gRPC clients [default: 1k,5k,10k]
     #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = clients)]
     pub clients: Vec<u32>,

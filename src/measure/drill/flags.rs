@@ -45,7 +45,7 @@ Exit codes:
 /// Flags of `nacre drill`, a test that restarts a server. The command-line parser has only checked each value by
 /// itself. The module `measure::drill` checks whether the values fit together.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
-pub struct DrillFlags {
+pub(crate) struct DrillFlags {
     /// The server to test, and the user to log in as.
     #[command(flatten)]
     pub target: TargetFlags,
@@ -141,7 +141,7 @@ pub struct DrillFlags {
 /// The flags of `nacre drill` that only the drill for configurations has.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
-pub struct ConfigDrillFlags {
+pub(crate) struct ConfigDrillFlags {
     /// Test N configurations instead of instances
     ///
     /// Each client listens to one of them, and all are read as often as --poll says. The defaults of --warm and
@@ -154,7 +154,7 @@ pub struct ConfigDrillFlags {
 /// The flags of `nacre drill` that only the drill with the user's own applications has.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[non_exhaustive]
-pub struct WatchFlags {
+pub(crate) struct WatchFlags {
     /// Watch your own applications, and simulate none
     ///
     /// The drill watches all registered instances, unless --namespace or --group is given. They must not change for the
@@ -183,7 +183,7 @@ pub struct WatchFlags {
 
 impl WatchFlags {
     /// Narrows the drill to `--namespace` and `--group` if the user has given them. Their defaults narrow nothing.
-    pub fn narrow(&mut self, given: &ArgMatches) {
+    pub(crate) fn narrow(&mut self, given: &ArgMatches) {
         let value = |flag: &str| {
             given
                 .get_one::<String>(flag)

@@ -45,7 +45,7 @@ const DEFAULT_LISTENERS: u32 = 100;
 
 /// The requests that `nacre load` sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-pub enum Scenario {
+pub(crate) enum Scenario {
     /// Register all instances, again and again
     Register,
     /// Send full heartbeats, which contain all data of a registered instance
@@ -70,7 +70,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// The name of the scenario on the command line.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Register => "register",
             Self::BeatFull => "beat-full",
@@ -98,7 +98,7 @@ impl Scenario {
 /// Flags of `nacre load`. The command-line parser has only checked each value by itself. The module `measure::load`
 /// checks whether the values fit together.
 #[derive(Debug, Clone, Default, PartialEq, clap::Args)]
-pub struct LoadFlags {
+pub(crate) struct LoadFlags {
     /// The server to test, and the user to log in as.
     #[command(flatten)]
     pub target: TargetFlags,
@@ -169,7 +169,7 @@ impl LoadFlags {
     ///
     /// # Errors
     /// [`Error::Input`] names the first such flag.
-    pub fn check_given(given: &ArgMatches) -> Result<()> {
+    pub(crate) fn check_given(given: &ArgMatches) -> Result<()> {
         let refuse = |flags: &[&str], reason: &str| {
             let is_given = |flag: &&&str| given.value_source(&flag.replace('-', "_")) == Some(ValueSource::CommandLine);
             match flags.iter().find(is_given) {
@@ -203,7 +203,7 @@ impl LoadFlags {
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 #[command(next_help_heading = "Scenarios for configurations")]
 #[non_exhaustive]
-pub struct ConfigLoadFlags {
+pub(crate) struct ConfigLoadFlags {
     /// Number of configurations
     #[arg(long, value_name = "N", default_value_t = DEFAULT_CONFIGURATIONS)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000_000))]

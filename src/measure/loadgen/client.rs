@@ -16,12 +16,13 @@ mod server;
 mod session;
 mod transport;
 
-pub use connection::{Answer, Connection, Request};
-pub use grpc::{GrpcConnection, GrpcFault, GrpcStream};
+pub(crate) use connection::Answer;
+pub use connection::{Connection, Request};
+pub(crate) use grpc::{GrpcConnection, GrpcFault, GrpcStream};
 pub use server::Server;
 pub use session::Session;
 
-pub use crate::client::endpoint::{Fault, encoded};
+pub(crate) use crate::client::endpoint::{Fault, encoded};
 
 #[cfg(test)]
 pub(crate) mod fake;

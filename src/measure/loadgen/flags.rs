@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 /// The server that `nacre load` or `nacre drill` tests, and the user name and password for its login.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
-pub struct TargetFlags {
+pub(crate) struct TargetFlags {
     /// URL of the server, such as http://127.0.0.1:8848
     ///
     /// Add the context path if it is not /nacos. With https://, the variable SSL_CERT_FILE can name the certificates to

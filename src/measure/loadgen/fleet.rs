@@ -17,7 +17,7 @@ use crate::grpc::payload::Payload;
 /// The port of every instance. Instances only differ in their IP addresses.
 const PORT: u16 = 8080;
 /// Maximum number of instances. Each instance has its own IP address `10.a.b.c`, and there are 2^24 such addresses.
-pub const MAX_INSTANCES: u32 = 1 << 24;
+pub(crate) const MAX_INSTANCES: u32 = 1 << 24;
 /// The time between two heartbeats of an instance, unless its metadata sets another interval.
 const DEFAULT_BEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Placeholders in the prepared body of a heartbeat. They stand for the address of the instance and the number of its
@@ -28,7 +28,7 @@ const ENCODED_SERVICE: &str = "%5Cu0002";
 /// The types of requests that `nacre load`, `nacre drill` and `nacre bench` send about instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RequestKind {
+pub(crate) enum RequestKind {
     /// Register an instance.
     Register,
     /// Deregister an instance.
@@ -43,7 +43,7 @@ pub enum RequestKind {
 
 impl RequestKind {
     /// The name of the request type in reports.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Register => "register",
             Self::Deregister => "deregister",
@@ -56,7 +56,7 @@ impl RequestKind {
 
 /// The services and instances that a test tool such as `nacre load` registers on the tested server.
 #[derive(Debug, Clone)]
-pub struct Fleet {
+pub(crate) struct Fleet {
     /// Number of services, at least 1.
     pub services: u32,
     /// Number of instances in all services together, at most [`MAX_INSTANCES`].
@@ -83,7 +83,7 @@ impl Fleet {
     /// Describes the services and instances without registering them. The instances send a heartbeat every
     /// `beat_interval`. With `None` they never send one; instead, their metadata asks the server to keep them for a
     /// day.
-    pub fn new(
+    pub(crate) fn new(
         services: u32,
         instances: u32,
         prefix: &str,
@@ -123,26 +123,26 @@ impl Fleet {
     }
 
     /// Returns the name of a service without its group.
-    pub fn service_name(&self, service: u32) -> String {
+    pub(crate) fn service_name(&self, service: u32) -> String {
         format!("{}-{service:05}", self.prefix)
     }
 
     /// Reads the number at the end of a service name, such as 12 in `PREFIX-00012` or `GROUP@@PREFIX-00012`. Returns
     /// `None` if the name has another prefix.
-    pub fn service_number(&self, name: &str) -> Option<u32> {
+    pub(crate) fn service_number(&self, name: &str) -> Option<u32> {
         let name = name.split_once("@@").map_or(name, |(_, name)| name);
         name.strip_prefix(&self.prefix)?.strip_prefix('-')?.parse().ok()
     }
 
     /// Returns the numbers of all instances of a service. For example, with 3 services, service 1 has the instances 1,
     /// 4, 7 and so on.
-    pub fn instances_of(&self, service: u32) -> impl ExactSizeIterator<Item = u32> + use<> {
+    pub(crate) fn instances_of(&self, service: u32) -> impl ExactSizeIterator<Item = u32> + use<> {
         (service..self.instances).step_by(self.services.max(1) as usize)
     }
 
     /// Returns the number that identifies the instance with this address. Returns `None` if `service` has no such
     /// instance.
-    pub fn instance_at(&self, service: u32, ip: &str, port: u32) -> Option<u32> {
+    pub(crate) fn instance_at(&self, service: u32, ip: &str, port: u32) -> Option<u32> {
         let instance = u32::from(ip.parse::<Ipv4Addr>().ok()?).checked_sub(u32::from(address(0)))?;
         let known = port == u32::from(PORT) && instance < self.instances && instance % self.services.max(1) == service;
         known.then_some(instance)
@@ -150,7 +150,7 @@ impl Fleet {
 
     /// Writes a request of type `kind` into `request`. `number` identifies the instance that the request is about. For
     /// a list request, `number` identifies the service.
-    pub fn write_request(&self, kind: RequestKind, number: u32, request: &mut Request) {
+    pub(crate) fn write_request(&self, kind: RequestKind, number: u32, request: &mut Request) {
         let service = if kind == RequestKind::List { number } else { number % self.services.max(1) };
         let ip = address(number);
         let (method, path) = match kind {
@@ -185,7 +185,7 @@ impl Fleet {
     }
 
     /// Returns the content of a gRPC request about a service. `fields` are those that only this type of request has.
-    pub fn grpc_service_request(&self, service: u32, fields: Value) -> Value {
+    pub(crate) fn grpc_service_request(&self, service: u32, fields: Value) -> Value {
         let ((namespace, group), name) = (&self.scope, self.service_name(service));
         let mut request = json!({
             "headers": {}, "module": "naming", "namespace": namespace, "groupName": group, "serviceName": name,
@@ -227,7 +227,7 @@ impl Fleet {
 }
 
 /// Returns the IP address of an instance.
-pub fn address(instance: u32) -> Ipv4Addr {
+pub(crate) fn address(instance: u32) -> Ipv4Addr {
     Ipv4Addr::from((10 << 24) | (instance & (MAX_INSTANCES - 1)))
 }
 

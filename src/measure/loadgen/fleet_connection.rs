@@ -14,7 +14,7 @@ const START_PAUSE: Duration = Duration::from_millis(50);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A connection for requests about the fleet of a tool. It is opened by the first request, and again when it was lost.
-pub struct FleetConnection {
+pub(crate) struct FleetConnection {
     session: Arc<Session>,
     fleet: Arc<Fleet>,
     open: Option<GrpcConnection>,
@@ -22,18 +22,18 @@ pub struct FleetConnection {
 
 impl FleetConnection {
     /// Prepares a connection without opening it.
-    pub fn new(session: &Arc<Session>, fleet: &Arc<Fleet>) -> Self {
+    pub(crate) fn new(session: &Arc<Session>, fleet: &Arc<Fleet>) -> Self {
         Self { session: Arc::clone(session), fleet: Arc::clone(fleet), open: None }
     }
 
     /// Returns whether the last request has left the connection open.
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.open.is_some()
     }
 
     /// Sends a request and returns the content of the answer. The parameters are those of [`Fleet::grpc_request`]. If
     /// the connection was lost since the last request, the request is sent once more over a new one.
-    pub async fn send(&mut self, kind: RequestKind, number: u32) -> Result<Vec<u8>, GrpcFault> {
+    pub(crate) async fn send(&mut self, kind: RequestKind, number: u32) -> Result<Vec<u8>, GrpcFault> {
         let was_open = self.is_open();
         match self.try_send(kind, number).await {
             Err(_) if was_open && !self.is_open() => self.try_send(kind, number).await,

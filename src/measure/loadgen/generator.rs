@@ -4,7 +4,7 @@
 //! server acknowledged. Then [`lists::verify`](super::lists::verify) can check whether the instance lists of the server
 //! contain these changes.
 
-pub mod engine;
+pub(crate) mod engine;
 mod link;
 mod schedule;
 mod worker;
@@ -28,7 +28,7 @@ use crate::error::{Error, Result};
 
 /// The settings of a load generator.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Number of connections, at least 1.
     pub connections: u32,
     /// Number of threads, at least 1.
@@ -41,7 +41,7 @@ pub struct Settings {
 
 /// A load test: which requests to send, for how long, and how fast.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Load {
+pub(crate) struct Load {
     /// The requests to send.
     pub workload: Workload,
     /// When the load test ends.
@@ -56,13 +56,13 @@ pub struct Load {
 
 impl Load {
     /// Creates a load test that has no warm-up and sends requests as fast as possible.
-    pub fn new(workload: Workload, until: Until) -> Self {
+    pub(crate) fn new(workload: Workload, until: Until) -> Self {
         Self { workload, until, warm_up: Duration::ZERO, rate: None }
     }
 }
 
 /// Sends requests about a set of services and instances to one server.
-pub struct Generator {
+pub(crate) struct Generator {
     /// The services and instances that the load generator registers on the server.
     pub fleet: Arc<Fleet>,
     /// The state that each instance should have on the server, according to the server's answers so far. The index is
@@ -77,7 +77,7 @@ pub struct Generator {
 
 impl Generator {
     /// Creates a load generator without sending any request. Setting `stop` to true ends a running load test early.
-    pub fn new(session: &Arc<Session>, fleet: Fleet, settings: Settings, stop: &Arc<AtomicBool>) -> Self {
+    pub(crate) fn new(session: &Arc<Session>, fleet: Fleet, settings: Settings, stop: &Arc<AtomicBool>) -> Self {
         let expected = vec![Expected::default(); fleet.instances as usize];
         let engine = Engine::new(settings.threads.min(settings.connections), settings.timeout, stop);
         Self { fleet: Arc::new(fleet), expected, session: Arc::clone(session), settings, links: Vec::new(), engine }
@@ -107,7 +107,7 @@ impl Generator {
 
     /// Runs a load test to its end and returns the results. `progress` regularly receives the results so far. Failed
     /// requests are not errors but part of the results.
-    pub fn run(&mut self, load: Load, progress: &mut dyn FnMut(&LoadStats)) -> Result<LoadStats> {
+    pub(crate) fn run(&mut self, load: Load, progress: &mut dyn FnMut(&LoadStats)) -> Result<LoadStats> {
         let connect = || Link::Http(Connection::new(&self.session, self.settings.timeout), Request::default());
         let links = std::mem::take(&mut self.links).into_iter().chain(std::iter::repeat_with(connect));
         let numbered = (0..self.settings.connections).zip(links);

@@ -22,7 +22,7 @@ const MAX_EXAMPLES: usize = 10;
 
 /// The server's answer to a request for the instances of a service. Fields that are not needed here are left out.
 #[derive(Debug, Deserialize)]
-pub struct InstanceList {
+pub(crate) struct InstanceList {
     /// The name of the service, with or without its group, such as `orders` or `DEFAULT_GROUP@@orders`.
     #[serde(default)]
     pub name: String,
@@ -35,7 +35,7 @@ pub struct InstanceList {
 
 impl InstanceList {
     /// Reads the list in the content of a gRPC message. Returns `None` if there is none.
-    pub fn from_grpc(content: &[u8]) -> Option<Self> {
+    pub(crate) fn from_grpc(content: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Content {
@@ -47,7 +47,7 @@ impl InstanceList {
 
 /// One instance in an instance list.
 #[derive(Debug, Deserialize)]
-pub struct Host {
+pub(crate) struct Host {
     /// The IP address.
     pub ip: String,
     /// The port.
@@ -59,7 +59,7 @@ pub struct Host {
 
 /// The instances that the server listed for one service. Instances that other clients registered are left out.
 #[derive(Debug, Clone, Default)]
-pub struct ListedInstances {
+pub(crate) struct ListedInstances {
     /// The listed instances in ascending order. Each instance is identified by its number, counted from 0.
     pub numbers: Vec<u32>,
     /// Number of listed instances that the server showed as unhealthy.
@@ -68,7 +68,7 @@ pub struct ListedInstances {
 
 impl ListedInstances {
     /// Finds the instances of `fleet` in the list of a service.
-    pub fn new(fleet: &Fleet, service: u32, list: &InstanceList) -> Self {
+    pub(crate) fn new(fleet: &Fleet, service: u32, list: &InstanceList) -> Self {
         let mut listed = Self::default();
         for host in &list.hosts {
             let Some(instance) = fleet.instance_at(service, &host.ip, host.port) else { continue };
@@ -83,10 +83,10 @@ impl ListedInstances {
 
 /// The instance lists of several services. The key is the number of the service. An error is the reason why the list
 /// could not be read.
-pub type Lists = BTreeMap<u32, Result<ListedInstances, String>>;
+pub(crate) type Lists = BTreeMap<u32, Result<ListedInstances, String>>;
 
 /// Reads instance lists from the tested server, over gRPC or HTTP.
-pub struct ListReader {
+pub(crate) struct ListReader {
     session: Arc<Session>,
     fleet: Arc<Fleet>,
     /// The longest time for an HTTP request.
@@ -97,13 +97,13 @@ pub struct ListReader {
 
 impl ListReader {
     /// Creates a reader without connecting it.
-    pub fn new(session: &Arc<Session>, fleet: &Arc<Fleet>, timeout: Duration) -> Self {
+    pub(crate) fn new(session: &Arc<Session>, fleet: &Arc<Fleet>, timeout: Duration) -> Self {
         let grpc = session.server.uses_grpc.then(|| FleetConnection::new(session, fleet));
         Self { session: Arc::clone(session), fleet: Arc::clone(fleet), timeout, grpc }
     }
 
     /// Reads the instance lists of `services`.
-    pub async fn read(&mut self, services: &[u32]) -> Lists {
+    pub(crate) async fn read(&mut self, services: &[u32]) -> Lists {
         match &mut self.grpc {
             Some(connection) => read_over_grpc(connection, &self.fleet, services).await,
             None => read_over_http(&self.session, &self.fleet, services, self.timeout).await,
@@ -166,7 +166,7 @@ async fn read_over_http(session: &Arc<Session>, fleet: &Arc<Fleet>, services: &[
 
 /// The differences between the instance lists of a server and the changes that the server acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
-pub struct Verification {
+pub(crate) struct Verification {
     /// Number of instances whose last acknowledged request was a registration.
     pub registered: u64,
     /// Number of registered instances that are missing in the list of their service.
@@ -187,12 +187,12 @@ pub struct Verification {
 
 impl Verification {
     /// Returns whether all lists could be read and contain every acknowledged change.
-    pub fn is_good(&self) -> bool {
+    pub(crate) fn is_good(&self) -> bool {
         self.missing == 0 && self.undead == 0 && self.unread == 0
     }
 
     /// Adds the result of another verification.
-    pub fn add(&mut self, other: Self) {
+    pub(crate) fn add(&mut self, other: Self) {
         self.registered += other.registered;
         self.missing += other.missing;
         self.deregistered += other.deregistered;
@@ -205,7 +205,7 @@ impl Verification {
     }
 
     /// Describes missing instances and other differences in sentences for the report.
-    pub fn sentences(&self) -> Vec<String> {
+    pub(crate) fn sentences(&self) -> Vec<String> {
         let mut counts = format!(
             "{} instances are registered, {} of them are missing; {} are deregistered, {} of them are still listed",
             self.registered, self.missing, self.deregistered, self.undead
@@ -264,7 +264,7 @@ impl Verification {
 
 /// Checks whether the server's instance lists contain all changes that the server acknowledged. Lists with differences
 /// are read again for up to `patience`, because some servers show a change a little later than they acknowledge it.
-pub async fn verify(
+pub(crate) async fn verify(
     session: &Arc<Session>,
     fleet: &Arc<Fleet>,
     expected: &[Expected],

@@ -43,7 +43,7 @@ const START_PATIENCE: Duration = Duration::from_secs(10);
 
 /// What a simulated client does as soon as it is connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Duty {
+pub(crate) enum Duty {
     /// Register the instance with this number.
     Register(u32),
     /// Subscribe to the services with these numbers.
@@ -52,7 +52,7 @@ pub enum Duty {
 
 /// Something that a simulated client has noticed.
 #[derive(Debug)]
-pub enum Notice<'a> {
+pub(crate) enum Notice<'a> {
     /// The connection to the server is open.
     Connected,
     /// The server has answered a request after this time, or the client has stopped waiting for the answer.
@@ -87,7 +87,7 @@ enum Progress {
 }
 
 /// A simulated application. `observe` receives everything that its client notices.
-pub struct NamingClient<O> {
+pub(crate) struct NamingClient<O> {
     session: Arc<Session>,
     fleet: Arc<Fleet>,
     duty: Duty,
@@ -100,13 +100,13 @@ pub struct NamingClient<O> {
 
 impl<O: Fn(Notice<'_>) + Send + Sync> NamingClient<O> {
     /// Creates a client without connecting it.
-    pub fn new(session: Arc<Session>, fleet: Arc<Fleet>, duty: Duty, rng: &mut Rng, observe: O) -> Self {
+    pub(crate) fn new(session: Arc<Session>, fleet: Arc<Fleet>, duty: Duty, rng: &mut Rng, observe: O) -> Self {
         let phase_ms = rng.u64(0..REPEAT_INTERVAL_MS);
         Self { session, fleet, duty, created: Instant::now(), phase_ms, observe }
     }
 
     /// Runs the client until its task is cancelled.
-    pub async fn run(self) {
+    pub(crate) async fn run(self) {
         let mut progress = Progress::New;
         loop {
             let (connection, stream) = self.connect().await;
@@ -237,7 +237,7 @@ async fn is_healthy(connection: &GrpcConnection) -> bool {
 ///
 /// # Errors
 /// [`Error::Unavailable`] when it doesn't do so within a few seconds.
-pub async fn wait_for_grpc(session: &Arc<Session>) -> Result<()> {
+pub(crate) async fn wait_for_grpc(session: &Arc<Session>) -> Result<()> {
     let began = Instant::now();
     loop {
         match GrpcConnection::open(session).await {

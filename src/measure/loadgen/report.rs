@@ -6,7 +6,7 @@
 //! terminal or add markup to the page. For this purpose, control characters are removed from the text and from the
 //! page, and the page also escapes all markup.
 
-pub mod chart;
+pub(crate) mod chart;
 mod page;
 mod progress;
 pub(crate) mod secrets;
@@ -17,15 +17,15 @@ use std::path::Path;
 use serde::Serialize;
 
 use self::chart::Chart;
-pub use self::progress::Progress;
+pub(crate) use self::progress::Progress;
 use crate::error::{Error, Result};
-pub use crate::model::table::Table;
+pub(crate) use crate::model::table::Table;
 use crate::model::verdict::Verdict;
 
 /// The results of `nacre load`, `nacre drill` or `nacre bench`, in a form that can be written as text and as an HTML
 /// page.
 #[derive(Debug, Clone, Default)]
-pub struct Report {
+pub(crate) struct Report {
     /// The title of the report: what was tested, in a few words.
     pub title: String,
     /// The chart that tells the result at a glance, as a part of the HTML page and as text. It may be empty.
@@ -42,7 +42,7 @@ pub struct Report {
 
 /// A section of the report: a table, with charts that only the HTML page shows.
 #[derive(Debug, Clone)]
-pub struct Section {
+pub(crate) struct Section {
     /// The heading of the section.
     pub heading: String,
     /// Charts above the table. Only the HTML page shows them.
@@ -55,7 +55,7 @@ pub struct Section {
 
 impl Report {
     /// Returns the report as text for a terminal.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let (_, overview) = &self.overview;
         let mut text = format!("{}\n{overview}", self.title);
         for (name, value) in &self.facts {
@@ -72,7 +72,12 @@ impl Report {
 
     /// Prints the report and writes the files that the user has asked for. `figures` are the contents of the JSON file.
     /// When the JSON goes to standard output (`-`), the text goes to standard error.
-    pub fn publish(&self, figures: &impl Serialize, json: Option<&Path>, html: Option<&Path>) -> Result<Verdict> {
+    pub(crate) fn publish(
+        &self,
+        figures: &impl Serialize,
+        json: Option<&Path>,
+        html: Option<&Path>,
+    ) -> Result<Verdict> {
         let write = |path: &Path, bytes: &[u8]| {
             let written =
                 if path == Path::new("-") { io::stdout().write_all(bytes) } else { std::fs::write(path, bytes) };
@@ -97,14 +102,14 @@ impl Report {
 
 /// Returns `text` with spaces in place of control characters, which could send commands to a terminal. Characters that
 /// switch between left-to-right and right-to-left text are replaced too.
-pub fn plain(text: &str) -> String {
+pub(crate) fn plain(text: &str) -> String {
     let is_direction =
         |c: char| matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.chars().map(|c| if c.is_control() || is_direction(c) { ' ' } else { c }).collect()
 }
 
 /// Formats a number without decimals and with separators, such as `1,234,568`.
-pub fn grouped(number: f64) -> String {
+pub(crate) fn grouped(number: f64) -> String {
     let digits = format!("{number:.0}");
     let mut grouped = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -118,7 +123,7 @@ pub fn grouped(number: f64) -> String {
 }
 
 /// Formats a number with the given number of decimals. Returns `-` for a value that is not available (`NaN`).
-pub fn figure(number: f64, decimals: usize) -> String {
+pub(crate) fn figure(number: f64, decimals: usize) -> String {
     match decimals {
         _ if number.is_nan() => "-".into(),
         0 => grouped(number),

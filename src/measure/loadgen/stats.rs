@@ -33,7 +33,7 @@ impl Latencies {
     }
 
     /// Adds all latencies of `other`.
-    pub fn merge(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         match (&mut self.0, &other.0) {
             // Adding can't fail because all histograms have the same bounds.
             (Some(histogram), Some(other)) => histogram.add(other).unwrap_or_default(),
@@ -79,7 +79,7 @@ pub struct RequestStats {
     /// Number of correct answers.
     pub good: u64,
     /// Bytes in the bodies of the correct answers.
-    pub body_bytes: u64,
+    pub(crate) body_bytes: u64,
 }
 
 impl RequestStats {
@@ -91,9 +91,9 @@ impl RequestStats {
 }
 
 /// An error of requests about instances, and how often it happened.
-pub type FaultCount = FaultCountOf<RequestKind>;
+pub(crate) type FaultCount = FaultCountOf<RequestKind>;
 /// The results of all requests of a load test with instances.
-pub type LoadStats = LoadStatsOf<RequestKind>;
+pub(crate) type LoadStats = LoadStatsOf<RequestKind>;
 
 /// An error and how often it happened. `K` is the enum of the request types.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -112,14 +112,14 @@ pub struct FaultCountOf<K> {
 #[derive(Debug, Clone)]
 pub struct LoadStatsOf<K> {
     /// The results for each type of request.
-    pub requests: BTreeMap<K, RequestStats>,
+    pub(crate) requests: BTreeMap<K, RequestStats>,
     /// All different errors, and how often each of them happened.
     pub faults: Vec<FaultCountOf<K>>,
     /// How late requests were sent, because their connection was still waiting for an earlier answer.
-    pub send_delays: Latencies,
+    pub(crate) send_delays: Latencies,
     /// Number of heartbeats that the server answered with code 20404 (unknown instance), although the instance was
     /// registered. Over gRPC, the number of registered instances that were missing when their connection returned.
-    pub forgotten: u64,
+    pub(crate) forgotten: u64,
     /// The times of the first request and of the last answer, counted from the start of the load test.
     span: Option<(Duration, Duration)>,
 }
@@ -133,7 +133,7 @@ impl<K> Default for LoadStatsOf<K> {
 
 impl<K: Copy + Ord> LoadStatsOf<K> {
     /// Counts a correct answer.
-    pub fn add_good(&mut self, kind: K, latency: Duration, body_bytes: usize) {
+    pub(crate) fn add_good(&mut self, kind: K, latency: Duration, body_bytes: usize) {
         let stats = self.requests.entry(kind).or_default();
         stats.latencies.add(latency);
         stats.good += 1;
@@ -142,7 +142,7 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
 
     /// Counts a failed request. `latency` is `None` when there is nothing to measure, for example because the
     /// connection was refused. `answer` is the body of the answer.
-    pub fn add_fault(&mut self, kind: K, fault: &str, latency: Option<Duration>, answer: &[u8]) {
+    pub(crate) fn add_fault(&mut self, kind: K, fault: &str, latency: Option<Duration>, answer: &[u8]) {
         if let Some(latency) = latency {
             self.requests.entry(kind).or_default().latencies.add(latency);
         }
@@ -170,13 +170,13 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
 
     /// Extends the measured time so that it includes a request that lasted from `start` to `end`. Both times are
     /// counted from the start of the load test.
-    pub fn extend_span(&mut self, start: Duration, end: Duration) {
+    pub(crate) fn extend_span(&mut self, start: Duration, end: Duration) {
         let (first, last) = self.span.unwrap_or((start, end));
         self.span = Some((first.min(start), last.max(end)));
     }
 
     /// Adds the results from another thread of the same load test.
-    pub fn merge(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         for (kind, stats) in &other.requests {
             self.requests.entry(*kind).or_default().merge(stats);
         }
@@ -196,12 +196,12 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
     }
 
     /// Returns the number of failed requests.
-    pub fn fault_count(&self) -> u64 {
+    pub(crate) fn fault_count(&self) -> u64 {
         self.faults.iter().map(|fault| fault.count).sum()
     }
 
     /// Returns the seconds from the first request to the last answer.
-    pub fn seconds(&self) -> f64 {
+    pub(crate) fn seconds(&self) -> f64 {
         self.span.map_or(0.0, |(first, last)| (last - first).as_secs_f64())
     }
 

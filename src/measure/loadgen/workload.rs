@@ -15,7 +15,7 @@ const MIX: [u32; 3] = [180, 120, 1];
 
 /// What a load generator does with its services and instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Workload {
+pub(crate) enum Workload {
     /// Register every instance once.
     RegisterAll,
     /// Deregister every instance that the server may still have.
@@ -26,7 +26,7 @@ pub enum Workload {
 
 /// The state that an instance should have on the server, according to the answers so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Expected {
+pub(crate) enum Expected {
     /// No request about this instance was sent yet.
     #[default]
     Untouched,
@@ -45,7 +45,7 @@ pub enum Expected {
 impl Expected {
     /// Sets the expected state of an instance after a request about it. The state [`InDoubt`](Self::InDoubt) never
     /// changes again.
-    pub fn update(&mut self, state: Self) {
+    pub(crate) fn update(&mut self, state: Self) {
         if *self != Self::InDoubt {
             *self = state;
         }
@@ -54,7 +54,7 @@ impl Expected {
 
 /// The next request of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Step {
+pub(crate) struct Step {
     /// The type of the request.
     pub kind: RequestKind,
     /// Identifies the instance that the request is about. For a list request, identifies the service.
@@ -66,7 +66,7 @@ pub struct Step {
 
 /// Chooses the requests of one connection.
 #[derive(Debug)]
-pub struct Script {
+pub(crate) struct Script {
     workload: Workload,
     /// Number of services that the load generator has registered.
     services: u32,
@@ -94,7 +94,7 @@ pub struct Script {
 impl Script {
     /// Creates a script that chooses the requests of one connection. `connection` is the number of this connection,
     /// counted from 0. The same `seed` leads to the same requests.
-    pub fn new(workload: Workload, fleet: &Fleet, connection: u32, connections: u32, seed: u64) -> Self {
+    pub(crate) fn new(workload: Workload, fleet: &Fleet, connection: u32, connections: u32, seed: u64) -> Self {
         let slots = fleet.instances.saturating_sub(connection).div_ceil(connections.max(1));
         Self {
             workload,
@@ -130,14 +130,14 @@ impl Script {
     }
 
     /// Returns the numbers of the instances that this connection sends requests about.
-    pub fn instances(&self) -> impl Iterator<Item = u32> + use<> {
+    pub(crate) fn instances(&self) -> impl Iterator<Item = u32> + use<> {
         let (first, stride) = (self.first, self.stride);
         (0..self.slots).map(move |slot| first + slot * stride)
     }
 
     /// Returns the next request, or `None` when the workload is done. `expected` contains the expected state of each
     /// instance that this connection sends requests about.
-    pub fn next(&mut self, expected: &[Expected]) -> Option<Step> {
+    pub(crate) fn next(&mut self, expected: &[Expected]) -> Option<Step> {
         if let Some(slot) = self.must_register.take() {
             return Some(self.step(RequestKind::Register, slot));
         }
@@ -165,7 +165,7 @@ impl Script {
     /// Makes the next request register an instance again. `slot` is the instance's position among those that this
     /// connection sends requests about. The Java client also registers again when the server answers a heartbeat with
     /// "unknown instance".
-    pub fn register_again(&mut self, slot: u32) {
+    pub(crate) fn register_again(&mut self, slot: u32) {
         self.must_register = Some(slot);
         if let Some(has_beaten) = self.has_beaten.get_mut(slot as usize) {
             *has_beaten = false;

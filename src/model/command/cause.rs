@@ -45,7 +45,7 @@ impl From<&Command> for Cause {
 
 impl Cause {
     /// Returns whether changes with this cause only affect the health of an instance.
-    pub fn is_about_health(self) -> bool {
+    pub(crate) fn is_about_health(self) -> bool {
         matches!(self, Cause::Beat | Cause::Silence | Cause::Check | Cause::HealthRequest)
     }
 }

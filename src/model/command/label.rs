@@ -22,5 +22,5 @@ pub struct LabelText {
     /// Name of the namespace.
     pub name: String,
     /// Description of the namespace, if the operator entered one.
-    pub description: Option<String>,
+    pub(crate) description: Option<String>,
 }

@@ -13,10 +13,10 @@ use crate::model::status::ServerStatus;
 #[derive(Debug, Clone, PartialEq)]
 pub struct SwitchChange {
     /// The switch to change, with its new value.
-    pub switch: Switch,
+    pub(crate) switch: Switch,
     /// Whether the change is only for debugging. Such a change only affects this node, and it is kept in memory and not
     /// written to disk. The next change of any switch starts from the switches on disk, so it undoes this one.
-    pub debug: bool,
+    pub(crate) debug: bool,
 }
 
 /// A switch with its new value. The variants have the names of the fields of [`Switches`].

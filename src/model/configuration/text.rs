@@ -19,7 +19,7 @@ pub(crate) const MAX_TEXT_BYTES: usize = 8 << 20;
 const PIECE_BYTES: usize = 48 << 10;
 
 /// The SHA-256 of a text.
-pub type TextId = Digest<32>;
+pub(crate) type TextId = Digest<32>;
 
 /// A checksum of `N` bytes. People and JSON see it in lower-case hex.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -115,11 +115,11 @@ impl<'de> Deserialize<'de> for Piece {
 }
 
 /// A piece with its place: the text, and its index in that text.
-pub type NumberedPiece = (TextId, u32, Piece);
+pub(crate) type NumberedPiece = (TextId, u32, Piece);
 
 /// Describes a text without containing it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Text {
+pub(crate) struct Text {
     #[serde(rename = "sha256")]
     pub(crate) id: TextId,
     /// Clients compare texts by this checksum.

@@ -129,7 +129,7 @@ impl Service {
     }
 
     /// The names of the clusters that have neither instances nor settings.
-    pub fn idle_clusters(&self) -> HashSet<Arc<str>> {
+    pub(crate) fn idle_clusters(&self) -> HashSet<Arc<str>> {
         let state = self.state.read();
         state.clusters.iter().filter(|cluster| cluster.is_idle()).map(|cluster| cluster.name.clone()).collect()
     }

@@ -11,7 +11,7 @@ use crate::settings::Config;
 
 /// Flags of `nacre serve` that say what this start begins with, and for whom it is.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub struct StartFlags {
+pub(crate) struct StartFlags {
     #[command(flatten)]
     pub(crate) preload: PreloadFlags,
     /// Run for another program, such as a test. The node takes free ports on 127.0.0.1 unless others are set, prints
@@ -32,7 +32,11 @@ pub struct StartFlags {
 
 impl StartFlags {
     /// Adds the port and the address of an `--owned` node to `flags`, unless a setting names others.
-    pub fn complete(&self, flags: Flags, environment: impl IntoIterator<Item = (String, String)>) -> Result<Flags> {
+    pub(crate) fn complete(
+        &self,
+        flags: Flags,
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Flags> {
         if !self.owned {
             return Ok(flags);
         }
@@ -57,7 +61,7 @@ impl Flags {
 
 /// Flags of `nacre serve` that fill an empty node.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub struct PreloadFlags {
+pub(crate) struct PreloadFlags {
     /// Fill an empty node with the configurations in a directory, a ZIP file, an SQL dump or a backup. A node that has
     /// data stays as it is
     #[arg(long, value_name = "PATH", env = "NACRE_PRELOAD", value_parser = OsStringValueParser::new().map(PathBuf::from))]

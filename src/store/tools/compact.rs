@@ -17,7 +17,7 @@ use crate::store::{Options, Store, StoreError, codec, format1, wal};
 
 /// The result of [`compact`]: how many rows there are, and the size of the files before and after.
 #[derive(Debug, Clone)]
-pub struct Compacted {
+pub(crate) struct Compacted {
     pub(super) rows: u64,
     pub(super) before_bytes: u64,
     pub(super) after_bytes: u64,
@@ -40,7 +40,7 @@ fn open(job: &Job<'_>) -> Result<(Store, Rows)> {
 ///   of nacre wrote it.
 /// - [`Error::Storage`] when the store is damaged or the disk is full. The store is
 ///   left unchanged.
-pub fn compact(job: &Job<'_>) -> Result<Compacted> {
+pub(crate) fn compact(job: &Job<'_>) -> Result<Compacted> {
     // Read the store first, because opening it for writing would create a new store in an empty folder.
     check_sound(&reading::read(job)?.found.damage)?;
     in_place(job).map_err(|error| match error {
@@ -56,7 +56,7 @@ pub fn compact(job: &Job<'_>) -> Result<Compacted> {
 ///
 /// # Errors
 /// Those of [`compact`]. The text says whether the data folder is unchanged or waits for another call.
-pub fn compact_with_scratch(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
+pub(crate) fn compact_with_scratch(job: &Job<'_>, scratch: &Path) -> Result<Compacted> {
     rescue::remove_unused(scratch);
     if rescue::interrupted(&job.dir).is_none() && has_room(job)? { in_place(job) } else { rescue::run(job, scratch) }
 }

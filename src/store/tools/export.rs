@@ -89,7 +89,7 @@ fn key_of(dir: &Path) -> Result<Option<String>> {
 ///
 /// # Errors
 /// [`Error::Storage`] when the file can't be written.
-pub fn export_rows(rows: Vec<Row>, path: &Path) -> Result<()> {
+pub(crate) fn export_rows(rows: Vec<Row>, path: &Path) -> Result<()> {
     let rows = Rows(rows.into_iter().map(|row| (row.key(), row)).collect());
     write_file(path, |file| Export::new(rows.0.into_values().collect(), None, None, None).write(file))
 }

@@ -8,7 +8,7 @@ use crate::os::rights::{Account, runs_as_root};
 use crate::store::datadir::layout::LOCK;
 
 /// The user and the group that own a data folder.
-pub struct Owner {
+pub(crate) struct Owner {
     dir: PathBuf,
     account: Account,
     /// Whether the folder itself stays with root, as a mounted volume does.
@@ -20,7 +20,7 @@ impl Owner {
     /// counts. If it belongs to root, the owner of its lock file counts, because that is who has run the node.
     ///
     /// Returns `None` if this process doesn't run as root, because then it can't give files to anybody else.
-    pub fn of(dir: &Path) -> Option<Self> {
+    pub(crate) fn of(dir: &Path) -> Option<Self> {
         let path = std::path::absolute(dir).ok()?;
         let of_folder = Account::of_file(&path.ancestors().find_map(|folder| fs::metadata(folder).ok())?)?;
         let of_lock = fs::symlink_metadata(dir.join(LOCK)).ok().and_then(|lock| Account::of_file(&lock));
@@ -33,7 +33,7 @@ impl Owner {
     ///
     /// # Errors
     /// [`Error::Setup`] when the owner of a file can't be changed.
-    pub fn take_files(&self) -> Result<()> {
+    pub(crate) fn take_files(&self) -> Result<()> {
         self.account.take_tree(&self.dir, !self.is_guest).map_err(|error| {
             Error::Setup(format!("the files in {} can't get the owner of the folder: {error}", self.dir.display()))
         })

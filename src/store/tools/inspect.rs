@@ -21,7 +21,7 @@ use crate::store::datadir::DataDir;
 /// damaged. It can be printed as text or serialized as JSON.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Inspection {
+pub(crate) struct Inspection {
     dir: PathBuf,
     /// True while a node is running on the data folder.
     in_use: bool,
@@ -64,7 +64,7 @@ struct WallTime {
 ///
 /// # Errors
 /// [`Error::Setup`](crate::error::Error::Setup) when there is no store or another version of nacre wrote it.
-pub fn inspect(job: &Job<'_>) -> Result<Inspection> {
+pub(crate) fn inspect(job: &Job<'_>) -> Result<Inspection> {
     let reading = reading::read(job)?;
     let folder = DataDir::at(&job.dir);
     let named_size = |path: &Path| NamedSize {

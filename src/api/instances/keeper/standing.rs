@@ -58,7 +58,7 @@ impl Keeper {
     }
 
     /// Notes that instances which this node holds were deregistered over another connection.
-    pub fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
+    pub(crate) fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
         self.note_leave_as_of(keys, None, now_ms);
     }
 

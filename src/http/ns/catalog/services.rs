@@ -15,7 +15,7 @@ use crate::wire::catalog::{self as shape, ServiceSummary};
 
 /// Answers with one page of the services of a namespace. By default the page shows the number of instances of each
 /// service. With the parameter `withInstances` it shows the instances themselves.
-pub fn services(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn services(call: &Call<'_>) -> Result<Step> {
     let with_instances = sent_boolean(call, "withInstances")?;
     let (page_no, page_size) = (argument::integer(call, "pageNo")?, argument::integer(call, "pageSize")?);
     let instances_only = sent_boolean(call, "hasIpCount")?;

@@ -16,12 +16,12 @@ use crate::wire::list::unknown_service;
 use crate::wire::number;
 
 /// Answers with the instances of the service that the request names.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     list_of(call, call.service()?)
 }
 
 /// Answers with the instances of a service. If the service doesn't exist, the list is empty.
-pub fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
+pub(crate) fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<Step> {
     let udp_port = call.integer_or("udpPort", 0)?;
     let flag = |name| call.params.given(name).is_some_and(number::strict_bool);
     let agent = call.agent();

@@ -10,12 +10,12 @@ use crate::model::{InstanceKey, Metadata, ServiceKey};
 use crate::wire::{batch, metadata as texts, statuses};
 
 /// Handles `PUT instance/metadata/batch`: adds the given pairs to the metadata of the selected instances.
-pub fn merge_metadata(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn merge_metadata(call: &Call<'_>) -> Result<Step> {
     change(call, MetadataChange::Merge)
 }
 
 /// Handles `DELETE instance/metadata/batch`: removes the given keys from the metadata of the selected instances.
-pub fn remove_metadata(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn remove_metadata(call: &Call<'_>) -> Result<Step> {
     change(call, MetadataChange::Remove)
 }
 

@@ -20,14 +20,14 @@ fn list(call: &Call<'_>, name: &str, keep: impl Fn(&Member) -> bool) -> Vec<u8> 
 
 /// Handles `GET servers`: answers with all members of the cluster. With `healthy=true`, only those that are up are
 /// listed.
-pub fn servers(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn servers(call: &Call<'_>) -> Result<Step> {
     let healthy = call.boolean("healthy", false)?;
     Step::json(list(call, "servers", |one| !healthy || one.state == State::Up))
 }
 
 /// Handles `GET distro/status`: answers with all members of the cluster. As in Nacos, the answer is an empty object if
 /// the parameter `action` has another value than `view`.
-pub fn distro_status(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn distro_status(call: &Call<'_>) -> Result<Step> {
     match call.params.raw("action") {
         None | Some("" | "view") => Step::json(list(call, "status", |_| true)),
         Some(_) => Step::json("{}"),
@@ -35,7 +35,7 @@ pub fn distro_status(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET distro/server`: answers with the address of the node that owns a service.
-pub fn distro_server(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn distro_server(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked().ok();
     if named.is_none() && call.params.raw("serviceName").is_none() {
         return Err(missing("serviceName", "String"));
@@ -51,7 +51,7 @@ pub fn distro_server(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET cluster/state`: answers with the state of the election protocol that Nacos used before version 1.4.
 /// nacre doesn't have this protocol, so the state never changes.
-pub fn cluster_state(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn cluster_state(call: &Call<'_>) -> Result<Step> {
     let mut out = b"{\"ip\":".to_vec();
     json::string(&call.app.members.own().address(), &mut out);
     out.extend_from_slice(b",\"term\":-1,\"leaderDueMs\":0,\"heartbeatDueMs\":0,\"state\":\"FOLLOWER\"}");
@@ -61,7 +61,7 @@ pub fn cluster_state(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET server/status`: receives the state of members with a Nacos version before 1.3 (`spec/members.md` 7).
 /// Each line of the parameter `serverStatus` describes one member. A line with an unknown address is an error, and the
 /// lines after it are ignored.
-pub fn server_status(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn server_status(call: &Call<'_>) -> Result<Step> {
     let members = &call.app.members;
     for line in call.present("serverStatus")?.split("\r\n") {
         let parts: Vec<&str> = line.split('#').take(4).collect();

@@ -9,13 +9,13 @@ use crate::model::command::SwitchChange;
 use crate::wire::switches;
 
 /// Handles `GET switches`: answers with all switches, which are settings for the whole cluster.
-pub fn show(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
     Step::json(switches::json(call.switches))
 }
 
 /// Handles `PUT switches`: changes a switch, which is a setting for the whole cluster. The parameter `entry` contains
 /// the name of the switch. With `entry=batch` the request replaces all switches at once.
-pub fn change(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn change(call: &Call<'_>) -> Result<Step> {
     Ok(write(call)?.unwrap_or(Step::Answer(Reply::ok())))
 }
 

@@ -18,7 +18,7 @@ const SUBSCRIBERS_OF_PAGE: i64 = 1_000;
 
 /// Handles `GET service/list`: answers with one page of the names of all services in a namespace, or in one of its
 /// groups.
-pub fn list(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
     let page = (call.params.required("pageNo")?, call.params.required("pageSize")?);
     let (names, count) = names_of_page(call, number_or_0(page.0), number_or_0(page.1))?;
     Step::json(shape::names(names, count))
@@ -43,7 +43,7 @@ fn number_or_0(text: &str) -> i64 {
 
 /// Handles `GET service/names`: answers with the names of all services that match a regular expression, grouped by
 /// namespace. The names don't contain the group of the service.
-pub fn names(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn names(call: &Call<'_>) -> Result<Step> {
     // In Nacos this parameter restricts the answer to services that the node owns. Here it only has to be valid and has
     // no effect.
     if call.params.given("responsibleOnly").is_some() {
@@ -66,7 +66,7 @@ pub fn names(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET service/subscribers`: answers with one page of the subscribers of several services. The request
 /// contains a part of a group name and a part of a service name. All services that match both parts are selected.
 /// With `aggregation=false`, the other members are not asked for theirs.
-pub fn subscribers(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn subscribers(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?.key();
     let page = (call.params.given("pageNo"), call.params.given("pageSize"));
     let page = (page.0.map_or(1, number_or_0), page.1.map_or(SUBSCRIBERS_OF_PAGE, number_or_0));

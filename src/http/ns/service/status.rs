@@ -10,7 +10,7 @@ use crate::push::list::checksum_of;
 use crate::wire::service::StatusReport;
 
 /// Handles `PUT service/checksum`: answers with the checksum of a service.
-pub fn checksum(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn checksum(call: &Call<'_>) -> Result<Step> {
     let named = call.service_unchecked()?;
     let unknown = || Error::Refused(format!("serviceName not found: {}", named.name));
     let service = call.find(&named)?.ok_or_else(unknown)?;
@@ -20,7 +20,7 @@ pub fn checksum(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST service/status`: a Nacos node of the same cluster sends the checksums of the services that it owns. If
 /// a checksum differs, this node asks the sender for the health of the instances. As in Nacos, the answer is `ok` even
 /// if the checksums can't be read.
-pub fn status(call: &Call<'_>) -> Result<Step> {
+pub(crate) fn status(call: &Call<'_>) -> Result<Step> {
     let body = unescape(call.body, true).ok_or_else(|| Error::Input("the body is not URL-encoded".into()))?;
     let report = StatusReport::parse(&String::from_utf8_lossy(&body))?;
     let members = &call.app.members;

@@ -56,7 +56,7 @@ impl Connection {
     }
 
     /// Sends a request and reads the answer.
-    pub async fn send(&mut self, request: &Request) -> Result<Answer<'_>, Fault> {
+    pub(crate) async fn send(&mut self, request: &Request) -> Result<Answer<'_>, Fault> {
         self.session.write(request, "", &mut self.request);
         let exchanged = tokio::time::timeout(self.timeout, self.exchange()).await;
         self.answer(exchanged.unwrap_or(Err(Fault::Timeout)))

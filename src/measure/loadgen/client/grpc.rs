@@ -58,7 +58,7 @@ pub enum GrpcFault {
 
 impl GrpcFault {
     /// Returns whether the server doesn't accept any request on this connection.
-    pub fn ends_connection(&self) -> bool {
+    pub(crate) fn ends_connection(&self) -> bool {
         matches!(self, Self::Refused { code: CODE_UNREGISTERED, .. })
     }
 
@@ -109,7 +109,7 @@ impl Default for Outcome {
 }
 
 /// An open connection. It sends requests and receives the answers.
-pub struct GrpcConnection {
+pub(crate) struct GrpcConnection {
     session: Arc<Session>,
     calls: SendRequest<Bytes>,
     request_method: Uri,
@@ -127,7 +127,7 @@ impl Drop for GrpcConnection {
 
 impl GrpcConnection {
     /// Connects to the server and introduces itself as the Java client 2.5.
-    pub async fn open(session: &Arc<Session>) -> Result<(Self, GrpcStream), GrpcFault> {
+    pub(crate) async fn open(session: &Arc<Session>) -> Result<(Self, GrpcStream), GrpcFault> {
         Self::open_for(session, "naming", TIMEOUT).await
     }
 
@@ -167,7 +167,7 @@ impl GrpcConnection {
     }
 
     /// Sends a request of the type `kind` and returns the content of the answer.
-    pub async fn send(&self, kind: &str, content: &Value) -> Result<Payload, GrpcFault> {
+    pub(crate) async fn send(&self, kind: &str, content: &Value) -> Result<Payload, GrpcFault> {
         self.send_payload(payload(kind, content)).await
     }
 
@@ -197,14 +197,14 @@ impl GrpcConnection {
 }
 
 /// The stream on which the server sends requests to the client.
-pub struct GrpcStream(Call);
+pub(crate) struct GrpcStream(Call);
 
 impl GrpcStream {
     /// Waits for the next request of the server, and answers it.
     ///
     /// # Errors
     /// [`GrpcFault::NoAnswer`] when the connection has ended.
-    pub async fn receive(&mut self) -> Result<Payload, GrpcFault> {
+    pub(crate) async fn receive(&mut self) -> Result<Payload, GrpcFault> {
         let message = self.0.receive().await?;
         let message = message.ok_or_else(|| GrpcFault::NoAnswer("the server has ended the stream".into()))?;
         // The server doesn't expect an answer when it sends its abilities.

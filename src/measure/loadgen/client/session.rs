@@ -54,7 +54,7 @@ impl Session {
     ///
     /// # Errors
     /// The same as [`Server::parse`].
-    pub fn from_flags(flags: &TargetFlags) -> Result<Arc<Self>> {
+    pub(crate) fn from_flags(flags: &TargetFlags) -> Result<Arc<Self>> {
         Self::for_flag("--server", flags)
     }
 
@@ -101,7 +101,7 @@ impl Session {
     ///
     /// # Errors
     /// [`Error::Denied`] when the server rejects the login; [`Error::Unavailable`] when it gives no valid answer.
-    pub async fn log_in(self: &Arc<Self>) -> Result<()> {
+    pub(crate) async fn log_in(self: &Arc<Self>) -> Result<()> {
         let Some(credentials) = self.credentials.clone() else { return Ok(()) };
         let mut life = self.renew_token(&credentials).await?;
         let session = Arc::clone(self);

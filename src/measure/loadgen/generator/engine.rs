@@ -201,7 +201,7 @@ impl From<Answer<'_>> for Failure {
 
 impl Failure {
     /// Returns the body of an answer with status 200.
-    pub fn unless_ok(answer: Answer<'_>) -> Result<&[u8], Self> {
+    pub(crate) fn unless_ok(answer: Answer<'_>) -> Result<&[u8], Self> {
         if answer.status == 200 { Ok(answer.body) } else { Err(answer.into()) }
     }
 }

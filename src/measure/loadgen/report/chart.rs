@@ -6,7 +6,7 @@ use super::{Table, figure, grouped};
 use crate::measure::loadgen::stats::Spread;
 
 /// A finished chart, as a part of an HTML page.
-pub type Chart = Markup;
+pub(crate) type Chart = Markup;
 
 /// Width and height of a chart that shows values over time, in SVG units.
 const WIDTH: f64 = 1_000.0;
@@ -21,7 +21,7 @@ const COLUMNS: usize = 76;
 const LINE: f64 = 16.0;
 
 /// Draws a chart that compares values by horizontal bars.
-pub fn bar_chart(title: &str, bars: &[(String, f64)]) -> Chart {
+pub(crate) fn bar_chart(title: &str, bars: &[(String, f64)]) -> Chart {
     let longest = bars.iter().map(|(_, value)| *value).fold(0.0, f64::max).max(1e-9);
     let number = |value: f64| if value >= 100.0 { grouped(value) } else { format!("{value:.2}") };
     html! {
@@ -102,7 +102,7 @@ pub(crate) fn overview(heading: &str, [first, second]: [(Chart, String); 2]) -> 
 
 /// Values over time that a chart shows in one colour.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Series {
+pub(crate) struct Series {
     /// The name of the values in the legend of the chart.
     pub name: &'static str,
     /// The value of each period as (start, end, value). Times are in seconds.
@@ -111,7 +111,7 @@ pub struct Series {
 
 /// Draws a chart with up to three series of values over time. `range` is the time that the chart covers, in seconds.
 /// `marks` are moments with a name, such as the start of a server.
-pub fn time_chart(title: &str, range: (f64, f64), series: &[Series], marks: &[(f64, String)]) -> Chart {
+pub(crate) fn time_chart(title: &str, range: (f64, f64), series: &[Series], marks: &[(f64, String)]) -> Chart {
     let values = series.iter().flat_map(|series| &series.periods).map(|(_, _, value)| *value);
     let highest = values.fold(0.0, f64::max).max(1.0);
     // The chart marks moments such as the start of the server by vertical lines with names. Write each name at a
@@ -160,7 +160,7 @@ pub fn time_chart(title: &str, range: (f64, f64), series: &[Series], marks: &[(f
 /// One row of a [`lane_chart`]. It shows one restart of a server: how many of the registered instances the server
 /// returned in its instance lists, moment by moment.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Lane {
+pub(crate) struct Lane {
     /// The name of the server.
     pub name: String,
     /// The result in a few words.
@@ -171,7 +171,7 @@ pub struct Lane {
 }
 
 /// Draws several restarts below each other, on one time axis. At time 0, the server is stopped.
-pub fn lane_chart(title: &str, range: (f64, f64), lanes: &[Lane]) -> Chart {
+pub(crate) fn lane_chart(title: &str, range: (f64, f64), lanes: &[Lane]) -> Chart {
     let round = |value: f64| (value * 10.0).round() / 10.0;
     let x = |time: f64| {
         let share = (time.clamp(range.0, range.1) - range.0) / (range.1 - range.0).max(1e-3);
@@ -208,7 +208,7 @@ pub fn lane_chart(title: &str, range: (f64, f64), lanes: &[Lane]) -> Chart {
 }
 
 /// Returns the same picture as [`lane_chart`] as text for a terminal.
-pub fn lane_text(range: (f64, f64), lanes: &[Lane]) -> String {
+pub(crate) fn lane_text(range: (f64, f64), lanes: &[Lane]) -> String {
     let step = (range.1 - range.0) / COLUMNS as f64;
     let mut text = String::new();
     for lane in lanes {

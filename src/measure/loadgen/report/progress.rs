@@ -7,11 +7,11 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 /// A line on standard error that shows what the command is doing at the moment. The line is removed at the end, and it
 /// is only shown on a terminal.
 #[derive(Debug)]
-pub struct Progress(ProgressBar);
+pub(crate) struct Progress(ProgressBar);
 
 impl Progress {
     /// Creates an empty line.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let bar = ProgressBar::new_spinner();
         if !io::stderr().is_terminal() {
             bar.set_draw_target(ProgressDrawTarget::hidden());
@@ -23,7 +23,7 @@ impl Progress {
     }
 
     /// Replaces the text of the line.
-    pub fn show(&self, text: impl Into<String>) {
+    pub(crate) fn show(&self, text: impl Into<String>) {
         self.0.set_message(text.into());
         self.0.tick();
     }
