@@ -94,17 +94,14 @@ pub(crate) use options::Options;
 use options::raft_config;
 use progress::Progress;
 pub(crate) use propose::Proposals;
+pub(crate) use state_machine::Apply;
 use state_machine::StateMachine;
 pub(crate) use state_machine::lacks_agreed_data;
-pub(crate) use state_machine::{Apply, Applying};
 pub(crate) use stored::stored_group;
 use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.
 pub const FOLDER: &str = crate::store::datadir::layout::RAFT_LOG.as_str();
-/// Maximum size in bytes of a message between members of the Raft group. A message contains up to about 4 MiB of log
-/// entries in Base64, or one part of a snapshot.
-pub(crate) const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// Maximum number of commands from clients of this node that wait for Raft at the same time. Further commands are
 /// refused.
 const WAITING: usize = 4_096;

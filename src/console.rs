@@ -156,7 +156,7 @@ pub(crate) fn page(call: &Call<'_>) -> Result<Step> {
     }
     let page = requested_page(call);
     let mut view = View::of(call, page.path);
-    let admitted = call.admitted()?.into_owned();
+    let admitted = call.admitted()?.clone();
     view.admitted = Some(admitted.clone());
     let (question, renewed_cookie) = (question(&view), session::renewed(call));
     let draw = move |replies: Option<Replies>| {

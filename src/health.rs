@@ -127,13 +127,8 @@ impl Inbox {
         }
     }
 
-    /// Adds all instances of the registry, so that the health threads begin to watch them. Call this once, when the
-    /// node has read its registry from the disk.
-    pub(crate) fn note_all(&self, registry: &Registry) {
-        self.note_restored(Arc::new(registry.listing()));
-    }
-
-    /// Like [`note_all`](Self::note_all). It may come after the start of the health threads, but before any change.
+    /// Adds all restored instances, so that the health threads begin to watch them. Call this once. It may come after
+    /// the start of those threads, but before any change.
     pub(crate) fn note_restored(&self, listing: Arc<Listing>) {
         let mut persistent = Vec::new();
         for (service, instances) in listing.iter().filter(|(service, _)| service.has_persistent()) {

@@ -172,7 +172,7 @@ async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 
 
 /// Logs the first lines of a start: the version, and the settings that are questionable or have no effect.
 pub(crate) fn introduce(config: &Config) {
-    tracing::info!(target: "nacre::node::serve", "this is nacre {}", crate::model::release::description());
+    tracing::info!("this is nacre {}", crate::model::release::description());
     config.warnings.iter().for_each(|text| tracing::warn!(target: "nacre", "{text}"));
     if !config.unused.is_empty() {
         tracing::info!(target: "nacre", "these properties have no effect in nacre: {}", config.unused.join(", "));

@@ -114,17 +114,17 @@ pub struct Config {
     /// [`NamedBy::AddressServer`].
     pub(crate) address_server: AddressServer,
     /// How the members of the cluster send their data to each other.
-    pub cluster: ClusterSettings,
+    pub(crate) cluster: ClusterSettings,
     /// Settings of Raft, the protocol that keeps persistent data equal on all members of the cluster.
     pub(crate) raft: RaftSettings,
     /// How clients and other nodes of the cluster prove who they are.
     pub auth: AuthSettings,
     /// How the store on disk is written.
-    pub store: StoreSettings,
+    pub(crate) store: StoreSettings,
     /// How the node restores its data when it starts again.
-    pub restore: RestoreSettings,
+    pub(crate) restore: RestoreSettings,
     /// Limits of the HTTP server.
-    pub http: HttpLimits,
+    pub(crate) http: HttpLimits,
     /// Whether clients can or must encrypt their connections.
     pub tls: TlsSettings,
     /// Networks to which a client may direct its pushes (messages about changed services). A client can name the
@@ -132,10 +132,10 @@ pub struct Config {
     /// networks. Otherwise it sends the pushes to the address that the request came from.
     pub(crate) push_allow_client_ip: Vec<IpNet>,
     /// Limits for changes that wait to be written to disk.
-    pub commit: CommitLimits,
+    pub(crate) commit: CommitLimits,
     /// Whether the node removes instances whose heartbeats have stopped, and when it removes services without
     /// instances.
-    pub naming: NamingSettings,
+    pub(crate) naming: NamingSettings,
     /// Which pages with metrics the node serves, and on which ports.
     pub(crate) metrics: MetricsSettings,
     /// What is logged, and where.

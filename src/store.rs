@@ -49,7 +49,6 @@ mod format1;
 mod options;
 pub(crate) mod raft_log;
 mod report;
-mod targets;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_key;

@@ -21,8 +21,6 @@ mod conf;
 mod data_folder;
 #[path = "tidy/error_texts.rs"]
 mod error_texts;
-#[path = "tidy/log_targets.rs"]
-mod log_targets;
 #[path = "tidy/manual.rs"]
 mod manual;
 #[path = "tidy/permissions.rs"]

@@ -91,6 +91,12 @@ impl Admitted {
         Self::new(Who::Node(task), Area::Admin, Standing::Current)
     }
 
+    /// Returns a proof for a test that calls a handler without the router.
+    #[cfg(test)]
+    pub(crate) fn of_test(user: &'static str) -> Self {
+        Self::of_node(user)
+    }
+
     pub(crate) fn login(&self) -> Option<&Login> {
         match &self.who {
             Who::User(login) => Some(login),

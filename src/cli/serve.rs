@@ -1,7 +1,7 @@
 //! Carries out `nacre serve`, which runs a node as the only job of this process.
 //!
 //! Everything that concerns the whole process is here, and not in `node`: the logger, the signals, the service manager
-//! and the parent process. Log filters of users name these modules as parts of `nacre::node`, so their lines say so.
+//! and the parent process.
 
 mod parent;
 mod signals;
@@ -102,7 +102,7 @@ pub(crate) fn run(config: Config, flags: Flags, start: &StartFlags, can_restart:
     if served == Ok(Ending::Parent) {
         parent::confirm_stop(stopped.clone());
     }
-    served.and_then(|ending| stopped.map(|()| ending)).inspect(|_| tracing::info!(target: "nacre::node", "stopped"))
+    served.and_then(|ending| stopped.map(|()| ending)).inspect(|_| tracing::info!("stopped"))
 }
 
 fn serve(

@@ -247,9 +247,9 @@ fn run(
             return Ok((if *json { json_of(&found)? } else { found.to_string() }, code));
         }
         StoreCommand::Export { despite_damage, .. } => tools::export(job, file, *despite_damage)?.to_string(),
-        StoreCommand::Import { merge: false, .. } => tools::import(job, file, false)?.to_string(),
+        StoreCommand::Import { merge: false, .. } => tools::import(job, file, false, MAX_DOWNTIME_MS)?.to_string(),
         StoreCommand::Import { merge: true, data, .. } => {
-            tools::import_within(job, file, true, max_downtime_ms(data.home.as_deref(), &job.dir))?.to_string()
+            tools::import(job, file, true, max_downtime_ms(data.home.as_deref(), &job.dir))?.to_string()
         }
         StoreCommand::Compact { .. } => match scratch {
             Some(scratch) => tools::compact_with_scratch(job, scratch)?.to_string(),

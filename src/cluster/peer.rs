@@ -35,7 +35,7 @@ use super::message::{Answer, Failure, Request};
 use super::tls::MemberTls;
 use crate::error::{Error, Result};
 pub(crate) use outgoing::{Bounds, Incoming, Outgoing};
-pub(crate) use pool::{ForwardPermit, MAX_FORWARDS};
+pub(crate) use pool::ForwardPermit;
 use pool::{IDLE, Pool, Retry, Way};
 
 /// Every request to another member has this `User-Agent` header. A node that is still starting refuses requests of

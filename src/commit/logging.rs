@@ -63,7 +63,7 @@ fn log_instance(key: &ServiceKey, slot: &Slot, effect: Option<Effect<'_>>, cause
         write!(f, "namespace: {namespace}, service: {name}, ip: {}:{}@{}", slot.ip(), slot.port(), slot.cluster())
     });
     match (effect, health_reason(cause)) {
-        (Some(Effect::Removed(_)), _) => {
+        (Some(Effect::Removed), _) => {
             if cause == Cause::Silence {
                 tracing::info!(target: SERVICE, "[AUTO-DELETE-IP] {place}");
             }

@@ -86,7 +86,7 @@ pub(super) fn rejection_behind(
     }
     let is_for_silence = match change.effect() {
         Effect::Added => false,
-        Effect::Removed(_) => cause == Why::Silence,
+        Effect::Removed => cause == Why::Silence,
         Effect::Changed(difference) => difference.healthy == Some(false),
     };
     if is_for_silence { registry.rejection(service, slot) } else { None }

@@ -229,7 +229,7 @@ fn commands_do_not_overwrite_each_others_changes() {
     assert!(outcomes.iter().all(|outcome| outcome.is_ok()), "{outcomes:?}");
     assert_eq!(outcomes[1], Ok(Outcome::Updated(vec![first()])), "it saw the registration of the same batch");
     let instance = world.registry.find(&first()).unwrap().instance();
-    assert_eq!(instance.metadata.as_ref().unwrap().len(), 80);
+    assert_eq!(instance.metadata.as_ref().unwrap().iter().count(), 80);
     assert_eq!(instance.weight, 7.0);
 }
 

@@ -18,9 +18,6 @@ use crate::store::StoreError;
 use crate::store::budget::DiskBudget;
 use crate::store::raft_log::{Content, RaftLog, RaftLogUpdate};
 
-/// The `tracing` target of this module. Operators filter by it, so it never changes.
-const LOG: &str = "nacre::consensus::async_ledger";
-
 /// Shortest and longest pause between two attempts to write the Raft log to a new file after a failure.
 const HEAL_BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
@@ -100,24 +97,20 @@ impl AsyncRaftLog {
         let Err(reason) = self.with(work).await? else { return Ok(()) };
         let reason = reason.with_advice();
         *self.failure.lock() = Some(reason.as_str().into());
-        tracing::error!(
-            target: LOG,
-            reason,
-            "can't write the Raft log; this node takes no part in its group until that works"
-        );
+        tracing::error!(reason, "can't write the Raft log; this node takes no part in its group until that works");
         let mut pause = HEAL_BACKOFF.0;
         loop {
             tokio::time::sleep(pause).await;
             match self.with(RaftLog::rewrite).await? {
                 Ok(()) => break,
                 Err(reason) => {
-                    tracing::warn!(target: LOG, reason = reason.to_string(), "still can't write the Raft log")
+                    tracing::warn!(reason = reason.to_string(), "still can't write the Raft log")
                 }
             }
             pause = (pause * 2).min(HEAL_BACKOFF.1);
         }
         *self.failure.lock() = None;
-        tracing::warn!(target: LOG, "the Raft log can be written again");
+        tracing::warn!("the Raft log can be written again");
         Ok(())
     }
 

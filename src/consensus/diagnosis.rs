@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::group::{ASK_LIMIT, has_vote};
-use super::membership::TARGET;
 use super::message::{GroupStatus, Request};
 use super::types::Id;
 use super::{Consensus, Inner};
@@ -62,43 +61,36 @@ impl Inner {
         let answers = |id: &Id| others.values().chain([&own]).any(|one| one.id == *id && one.lineage == own.lineage);
         if others.values().any(|other| other.is_led) {
             tracing::warn!(
-                target: TARGET,
                 "this node waits for the leader of its Raft group, which doesn't list it yet or can't reach it"
             );
         } else if latest.voters.contains(&own.id) && latest.voters.iter().all(answers) {
             tracing::warn!(
-                target: TARGET,
                 "persistent data can't be changed yet; all voters answer, but some still catch up or can't store"
             );
         } else if own.last.is_none() && others.values().any(|other| other.last.is_some()) {
             tracing::error!(
-                target: TARGET,
                 ?silent,
                 "this node can't get the persistent data of its Raft group, because a majority of the group is missing. If it is \
                  lost for good, run `nacre store go-on-alone` on a member that has the data"
             );
         } else if own.last.is_none() {
             tracing::warn!(
-                target: TARGET,
                 ?silent,
                 "waiting to found the Raft group: all members must answer and have the same member list"
             );
         } else if !has_vote(&own, others) {
             tracing::error!(
-                target: TARGET,
                 "this node can't change persistent data, because it has no vote in the Raft group. If the other members have \
                  removed it from their lists, stop this node, or add it again"
             );
         } else if let Some((member, reason)) = self.find_refusal(&silent).await {
             tracing::error!(
-                target: TARGET,
                 member,
                 reason,
                 "persistent data can't be changed, because another member refuses this node"
             );
         } else {
             tracing::error!(
-                target: TARGET,
                 ?silent,
                 "persistent data can't be changed because a majority of the Raft group is missing. If it is lost for good, stop \
                  this node and run `nacre store go-on-alone`"

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::membership::TARGET;
 use super::message::GroupStatus;
 use super::{Consensus, Inner};
 
@@ -48,7 +47,7 @@ impl Inner {
         dissent.agreed = agreed.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         if !dissent.is_logged && dissent.since.elapsed() >= PATIENCE {
             dissent.is_logged = true;
-            tracing::warn!(target: TARGET, "{}", dissent.text());
+            tracing::warn!("{}", dissent.text());
         }
     }
 }

@@ -21,8 +21,6 @@ use super::{Consensus, GROUP, Inner};
 use crate::model::Durability;
 use crate::model::member::Member;
 
-/// The log target of the modules that take the steps.
-pub(super) const TARGET: &str = module_path!();
 /// Time limit for one attempt to apply everything that the leader has committed.
 const CATCH_UP: Duration = Duration::from_secs(2);
 /// A voter has to be outvoted for this long, because lists are short while a script writes them.

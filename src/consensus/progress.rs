@@ -25,7 +25,6 @@ impl Consensus {
     pub(crate) fn serve_anyway(&self) {
         if matches!(self.inner.stop_waiting(Progress::ServesAnyway), Progress::Waiting | Progress::LacksData) {
             tracing::warn!(
-                target: "nacre::consensus",
                 "this node hasn't caught up with its Raft group; clients may see outdated data, or have to wait"
             );
         }

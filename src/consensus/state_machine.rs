@@ -63,14 +63,9 @@ pub(crate) trait Apply: Send + Sync + 'static {
     /// if the node is stopping.
     fn run_agreed(&self, command: Command, position: Arc<str>) -> Pin<Box<dyn Future<Output = Applying> + Send>>;
 
-    /// Returns a handle whose changes are logged under the name of `user`, or `None` if no names are logged.
-    fn for_user(&self, _user: &Arc<str>) -> Option<Arc<dyn Apply>> {
+    /// Returns a handle whose changes name `author` in the log and the journal, or `None` if no authors are recorded.
+    fn for_author(&self, _author: &Signature) -> Option<Arc<dyn Apply>> {
         None
-    }
-
-    /// Like [`for_user`](Self::for_user), but the journal also gets the address and the time of the request.
-    fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {
-        self.for_user(author.user.as_ref()?)
     }
 
     /// Returns a counter that keeps growing unless the disk hangs, or `None` if nothing can hang.
@@ -96,10 +91,6 @@ impl Apply for Commit {
 
     fn has_failed(&self) -> bool {
         self.status().failure().is_some()
-    }
-
-    fn for_user(&self, user: &Arc<str>) -> Option<Arc<dyn Apply>> {
-        self.for_author(&Signature { time_us: 0, user: Some(user.clone()), address: [0; 4].into() })
     }
 
     fn for_author(&self, author: &Signature) -> Option<Arc<dyn Apply>> {

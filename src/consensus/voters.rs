@@ -7,7 +7,7 @@ use std::time::Duration;
 use openraft::{BasicNode, ChangeMembers};
 use tokio::time::Instant;
 
-use super::membership::{REMOVAL_WAIT, TARGET};
+use super::membership::REMOVAL_WAIT;
 use super::message::GroupStatus;
 use super::plan::{Findings, Plan};
 use super::types::{Id, Metrics};
@@ -38,7 +38,7 @@ impl Consensus {
         };
         let is_shrinking = || inner.is_shrinking.load(Ordering::Acquire);
         if is_listed && is_shrinking() {
-            tracing::info!(target: TARGET, "this node stops when the unlisted members have been removed");
+            tracing::info!("this node stops when the unlisted members have been removed");
             wait_while(is_shrinking, REMOVAL_WAIT + STEP_ASIDE_LIMIT * 2).await;
         }
         inner.is_leaving.store(true, Ordering::Release);
@@ -58,15 +58,15 @@ impl Inner {
     /// Makes one change to the group if it differs from the `plan`. Only the leader calls this.
     pub(super) async fn update_voters(&self, found: &Findings<'_>, plan: &Plan) {
         let Some(change) = next_change(found, plan) else { return };
-        tracing::info!(target: TARGET, ?change, "changing the members of the Raft group");
+        tracing::info!(?change, "changing the members of the Raft group");
         let changing = self.raft().await;
         match tokio::time::timeout(CHANGE_LIMIT, changing.change_membership(change, false)).await {
             // The group may need another change. So let the task that maintains the group continue without a pause.
             Ok(Ok(_)) => self.wake.notify_one(),
             Ok(Err(fault)) => {
-                tracing::warn!(target: TARGET, %fault, "can't change the members of the Raft group; trying again")
+                tracing::warn!(%fault, "can't change the members of the Raft group; trying again")
             }
-            Err(_) => tracing::warn!(target: TARGET, "changing the members of the Raft group takes long; trying again"),
+            Err(_) => tracing::warn!("changing the members of the Raft group takes long; trying again"),
         }
     }
 
@@ -114,7 +114,6 @@ impl Inner {
         let is_news = std::mem::replace(&mut *self.rejected.lock(), all.clone()) != all;
         if is_news && !rejected.is_empty() {
             tracing::error!(
-                target: TARGET,
                 members = ?rejected,
                 "these nodes can't join the Raft group {GROUP}, because they belong to another group or their data folder is a \
                  copy. To let such a node join, stop it and delete its folder {}; its persistent data are then replaced",
@@ -122,7 +121,7 @@ impl Inner {
             );
         }
         if is_news && !outdated.is_empty() {
-            tracing::error!(target: TARGET, members = ?outdated, "these nodes must be upgraded before they can join");
+            tracing::error!(members = ?outdated, "these nodes must be upgraded before they can join");
         }
         addresses
     }

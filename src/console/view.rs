@@ -54,7 +54,7 @@ impl View {
             Some("dark") => Some("dark"),
             _ => None,
         };
-        let user = call.caller.user().cloned();
+        let user = call.user().cloned();
         Self {
             app: call.app.clone(),
             words: language(call.headers),

@@ -134,8 +134,6 @@ impl Takeovers {
                 later.done = index + 1;
                 left -= 1;
                 tracing::warn!(
-                    // This target is released, so log filters may name it.
-                    target: "nacre::health::tenants",
                     service = &*service.key().name,
                     ip = slot.ip(),
                     port = slot.port(),

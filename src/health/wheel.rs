@@ -36,11 +36,6 @@ impl<T> Wheel<T> {
         self.len
     }
 
-    /// Returns whether there are no items.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
     /// Adds an item. [`tick`](Self::tick) returns the item soon after `deadline_ms`, and never before.
     pub(crate) fn insert(&mut self, deadline_ms: u64, item: T) {
         // An item with a distant deadline is put into the last bucket. When `tick` empties this bucket, it finds that
@@ -108,7 +103,7 @@ mod tests {
         }
         seen.sort_unstable();
         assert_eq!(seen, [0, 49, 50, 51, 15_000, 30_000]);
-        assert!(wheel.is_empty());
+        assert_eq!(wheel.len(), 0);
     }
 
     #[test]
@@ -131,7 +126,7 @@ mod tests {
         }
         let jump = 10 * BUCKETS as u64 * BUCKET_MS;
         assert_eq!(wheel.tick(jump).len(), 201);
-        assert!(wheel.is_empty());
+        assert_eq!(wheel.len(), 0);
         wheel.insert(5, 5);
         assert_eq!(items(wheel.tick(jump + 100)), [5], "what is already past comes at the next tick");
     }

@@ -82,7 +82,7 @@ pub(crate) fn prometheus(call: &Call<'_>) -> Result<Step> {
     if !call.app.actuator.prometheus {
         return Ok(Step::Answer(Reply::not_found(call.path)));
     }
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Blocking(Box::new(move || {
         let page = (app.actuator.collect)()? + &crate::api::incidents::metrics::page(&app, Some(&admitted));
         Ok(Step::Answer(Reply::metrics(page)))

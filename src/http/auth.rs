@@ -49,7 +49,7 @@ pub(crate) fn admit(call: &Call<'_>, access: Access) -> Result<Admitted, Denial>
 
 /// Has a request admitted with these credentials. The router has checked the status of the node before it read the body.
 #[inline]
-pub(super) fn admit_with<'c>(
+fn admit_with<'c>(
     call: &'c Call<'_>,
     access: Access,
     credentials: impl FnOnce() -> Credentials<'c>,

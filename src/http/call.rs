@@ -11,14 +11,12 @@ use bytes::Bytes;
 use hyper::Method;
 use hyper::header::{HeaderMap, HeaderName, USER_AGENT};
 
-use super::auth;
 use super::like_2;
 use super::params::Params;
 use super::reply::Reply;
 use super::routes::{Heartbeats, Route};
+use crate::api::Admitted;
 use crate::api::App;
-use crate::api::accounts;
-use crate::api::admit::{Admitted, Credentials};
 use crate::api::instances::{Dialect, Search};
 use crate::api::misses::Asker;
 use crate::api::services::check_format;
@@ -53,32 +51,8 @@ pub(crate) struct Call<'a> {
     pub switches: &'a Switches,
     /// The IP address of the client. Behind a proxy that is not trusted, this is the address of the proxy.
     pub peer: IpAddr,
-    /// The identity of the caller, if the route requires the caller to prove it.
-    pub caller: Caller,
-}
-
-/// The proven identity of a caller.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Caller {
-    /// The caller is unknown, because authentication is off or the route is open to everybody.
-    Anybody,
-    /// Another member of the cluster.
-    Peer,
-    /// A user who has logged in. The value is the name of the user.
-    User(Arc<str>),
-    /// The request has been admitted. The router gives this to every handler.
-    Admitted(Admitted),
-}
-
-impl Caller {
-    /// Returns the name of the user who has logged in.
-    pub(crate) fn user(&self) -> Option<&Arc<str>> {
-        match self {
-            Caller::Anybody | Caller::Peer => None,
-            Caller::User(user) => Some(user),
-            Caller::Admitted(admitted) => admitted.user(),
-        }
-    }
+    /// The proof that the request has been admitted. The router gives it to every handler, but not to a refusal page.
+    pub caller: Option<Admitted>,
 }
 
 /// What the router has to do next to answer a request. A handler returns the first step. Some steps return another step
@@ -93,8 +67,6 @@ pub(crate) enum Step {
     /// Run this closure on a worker thread. It decodes a large message from another member of the cluster, or encodes
     /// one.
     Bulk(Work),
-    /// Send this answer after this delay. If the server stops before that, send it at once.
-    Later(Duration, Reply),
     /// Wait for this future. It returns another step, which the router carries out next.
     Wait(Pin<Box<dyn Future<Output = Result<Step>> + Send>>),
     /// Send the answer that this future returns. If that takes longer than this time, or if the server stops before,
@@ -133,21 +105,13 @@ impl RequestedService<'_> {
 impl<'a> Call<'a> {
     /// Returns the proof that every use case asks for.
     #[inline]
-    pub(crate) fn admitted(&self) -> Result<Cow<'_, Admitted>> {
-        match &self.caller {
-            Caller::Admitted(admitted) => Ok(Cow::Borrowed(admitted)),
-            _ => self.admit_caller().map(Cow::Owned),
-        }
+    pub(crate) fn admitted(&self) -> Result<&Admitted> {
+        self.caller.as_ref().ok_or_else(|| Error::Denied("the request has not been admitted".into()))
     }
 
-    /// Has a call admitted that another program has built without the router.
-    #[cold]
-    fn admit_caller(&self) -> Result<Admitted> {
-        let credentials = || match &self.caller {
-            Caller::Peer => Credentials::Member,
-            caller => caller.user().map(|user| accounts::login(self.app, user)).into(),
-        };
-        Ok(auth::admit_with(self, self.route.access, credentials)?)
+    /// Returns the name of the user who has logged in.
+    pub(crate) fn user(&self) -> Option<&Arc<str>> {
+        self.caller.as_ref()?.user()
     }
 
     /// Returns the service that the request names, if it exists.

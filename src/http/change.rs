@@ -22,7 +22,7 @@ impl Call<'_> {
 
     /// Returns the caller of a change. If a member has forwarded the request, that is the member's client.
     pub(super) fn author(&self) -> Result<Admitted> {
-        let admitted = self.admitted()?.into_owned();
+        let admitted = self.admitted()?.clone();
         let (user, address) = admitted.forwarded().map(|_| forward::caller(self.headers)).unwrap_or_default();
         let author = admitted.on_behalf_of(self.app, user.as_deref()).at(address.unwrap_or(self.peer));
         // `/v2`, `/v3` and the `/v1` of Nacos 2 allow more characters in the name of a service.

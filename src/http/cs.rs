@@ -147,7 +147,7 @@ pub(super) fn read_then(
     let tag = tag(call);
     if tag.is_none()
         && let Some(found) =
-            configurations::read_at_once(call.app, (&*call.admitted()?, call.peer), &key, || reader(call))
+            configurations::read_at_once(call.app, (call.admitted()?, call.peer), &key, || reader(call))
     {
         return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
     }

@@ -230,7 +230,7 @@ fn outgoing(call: &Call<'_>, marks: Option<Marks>) -> Option<Outgoing> {
         headers.extend(applied_index.map(|index| (APPLIED_INDEX, HeaderValue::from(index))));
         headers.insert(STAMP, HeaderValue::from_str(&format!("{time_us}.{node}")).unwrap_or(NO_AGENT));
         if !call.is_beat() || call.params.given("beat").is_some() {
-            let user = call.caller.user().map(|user| STANDARD.encode(user.as_bytes()));
+            let user = call.user().map(|user| STANDARD.encode(user.as_bytes()));
             for text in user.into_iter().chain([call.peer.to_string()]) {
                 headers.append(STAMP, HeaderValue::from_str(&text).unwrap_or(NO_AGENT));
             }

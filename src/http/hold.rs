@@ -79,12 +79,8 @@ impl Holds {
 
     /// Delays the answer to a long poll: returns `reply` after the time `wait`, or at once when the server stops. If
     /// too many long polls are waiting already, returns an error with status 503 without waiting.
-    pub(super) async fn delay(&self, wait: Duration, conn: &Conn, reply: Reply) -> Reply {
-        self.delay_until(wait, conn, std::future::pending(), reply).await.unwrap_or_else(|error| Reply::error(&error))
-    }
-
-    /// Works like [`delay`](Self::delay), but returns the result of `earlier` if that comes first.
-    pub(super) async fn delay_until(
+    /// The result of `earlier` is returned instead if that comes first.
+    pub(super) async fn delay(
         &self,
         wait: Duration,
         conn: &Conn,
@@ -141,10 +137,16 @@ mod tests {
         }
     }
 
+    /// Holds a long poll that nothing ends early.
+    async fn hold(polls: &Holds, wait: Duration, conn: &Conn) -> Reply {
+        let answer = polls.delay(wait, conn, std::future::pending(), Reply::text("")).await;
+        answer.unwrap_or_else(|error| Reply::error(&error))
+    }
+
     #[tokio::test]
     async fn an_answer_comes_when_its_time_is_over() {
         let started = Instant::now();
-        let reply = Holds::of(8192).delay(Duration::from_millis(50), &conn(), Reply::text("")).await;
+        let reply = hold(&Holds::of(8192), Duration::from_millis(50), &conn()).await;
         assert_eq!(status(reply), 200);
         assert!(started.elapsed() >= Duration::from_millis(50));
     }
@@ -153,7 +155,7 @@ mod tests {
     async fn an_ending_connection_is_answered_at_once() {
         for order in [Order::Drain, Order::Cut] {
             let (polls, conn) = (Holds::of(8192), conn());
-            let mut delayed = pin!(polls.delay(LONG, &conn, Reply::text("")));
+            let mut delayed = pin!(hold(&polls, LONG, &conn));
             let mut cx = Context::from_waker(Waker::noop());
             assert!(delayed.as_mut().poll(&mut cx).is_pending());
             conn.give(order);
@@ -166,11 +168,11 @@ mod tests {
         let (polls, conn) = (Holds::new(1, 1), conn());
         let mut cx = Context::from_waker(Waker::noop());
         {
-            let mut delayed = pin!(polls.delay(LONG, &conn, Reply::text("")));
+            let mut delayed = pin!(hold(&polls, LONG, &conn));
             assert!(delayed.as_mut().poll(&mut cx).is_pending());
-            assert_eq!(status(polls.delay(LONG, &conn, Reply::text("")).await), 503);
+            assert_eq!(status(hold(&polls, LONG, &conn).await), 503);
         }
-        assert_eq!(status(polls.delay(Duration::ZERO, &conn, Reply::text("")).await), 200);
+        assert_eq!(status(hold(&polls, Duration::ZERO, &conn).await), 200);
     }
 
     #[tokio::test]
@@ -178,12 +180,12 @@ mod tests {
         let (polls, one, other) = (Holds::new(4, 2), conn(), conn_from([127, 0, 0, 2]));
         let mut cx = Context::from_waker(Waker::noop());
         let mut delay = |conn| {
-            let mut delayed = Box::pin(polls.delay(LONG, conn, Reply::text("")));
+            let mut delayed = Box::pin(hold(&polls, LONG, conn));
             assert!(delayed.as_mut().poll(&mut cx).is_pending());
             delayed
         };
         let delayed = [delay(&one), delay(&one)];
-        assert_eq!(status(polls.delay(LONG, &one, Reply::text("")).await), 503);
+        assert_eq!(status(hold(&polls, LONG, &one).await), 503);
         let of_other = delay(&other);
         drop(delayed);
         let again = delay(&one);

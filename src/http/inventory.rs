@@ -16,7 +16,7 @@ fn answer<T: Serialize>(
     call: &Call<'_>,
     work: impl FnOnce(&App, &Admitted) -> Result<T> + Send + 'static,
 ) -> Result<Step> {
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Blocking(Box::new(move || Step::json(json::to_vec(&work(&app, &admitted)?)))))
 }
 
@@ -47,7 +47,7 @@ pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET /v1/inventory/service`. The answer is `null` if there is no such service.
 pub(super) fn service(call: &Call<'_>) -> Result<Step> {
-    let (app, admitted, key) = (call.app.clone(), call.admitted()?.into_owned(), call.service()?.key());
+    let (app, admitted, key) = (call.app.clone(), call.admitted()?.clone(), call.service()?.key());
     Ok(Step::Wait(Box::pin(async move {
         let replies = survey::ask(&app, &admitted, Question::Subscribers(key.clone())).await;
         let describe = move || Step::json(json::to_vec(&inventory::service(&app, &admitted, &key, replies)?));

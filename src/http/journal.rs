@@ -75,7 +75,7 @@ pub(crate) fn filter(params: &Params<'_>) -> Result<Filter> {
 
 /// Handles `GET /v1/journal`.
 pub(super) fn entries(call: &Call<'_>) -> Result<Step> {
-    let (app, admitted, filter) = (call.app.clone(), call.admitted()?.into_owned(), filter(&call.params)?);
+    let (app, admitted, filter) = (call.app.clone(), call.admitted()?.clone(), filter(&call.params)?);
     let may_be_of_0_2 = call.params.raw("kind") == Some("") && call.agent_text() == AGENT_OF_COMMAND;
     Ok(Step::Blocking(Box::new(move || {
         let earliest_ms = filter.from_ms.or(filter.to_ms);
@@ -92,7 +92,7 @@ pub(super) fn entries(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET /v1/journal/instances`.
 pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
-    let (app, admitted, key) = (call.app.clone(), call.admitted()?.into_owned(), call.service()?.key());
+    let (app, admitted, key) = (call.app.clone(), call.admitted()?.clone(), call.service()?.key());
     let at_ms = time(&call.params, "at")?;
     Ok(Step::Blocking(Box::new(move || {
         let past = journal::past(&app, &admitted, key, at_ms)?;

@@ -75,7 +75,7 @@ fn media_type(content_type: &HeaderValue) -> &[u8] {
 impl<'a> Params<'a> {
     /// Reads the parameters in the query of a URL.
     pub(crate) fn of_query(query: Option<&'a str>) -> Self {
-        Self::read(&Method::GET, query, None, &[]).unwrap_or_default()
+        Self::read(|| "", &Method::GET, query, None, &[]).unwrap_or_default()
     }
 
     /// Reads all parameters of a request. The `body` is only read if [`BodyParams::of`] says that it contains
@@ -89,19 +89,11 @@ impl<'a> Params<'a> {
     /// The Go client doesn't encode the characters `%`, `&` and `+` in forms. The server can't recognize such a form.
     /// So these values are decoded like all others, which damages them.
     ///
+    /// `agent` returns the header `User-Agent`.
+    ///
     /// # Errors
     /// Returns [`Error::Input`] when a multipart body is malformed.
-    pub fn read(
-        method: &Method,
-        query: Option<&'a str>,
-        content_type: Option<&HeaderValue>,
-        body: &'a [u8],
-    ) -> Result<Self> {
-        Self::read_from(|| "", method, query, content_type, body)
-    }
-
-    /// Like [`read`](Self::read), for a request whose header `User-Agent` is returned by `agent`.
-    pub(super) fn read_from<'h>(
+    pub fn read<'h>(
         agent: impl FnOnce() -> &'h str,
         method: &Method,
         query: Option<&'a str>,

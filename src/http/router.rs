@@ -25,7 +25,7 @@ use hyper::{Method, Request, Response};
 use super::answered::Answered;
 use super::auth::peer;
 use super::body;
-use super::call::{Call, Caller, Step, agent_text};
+use super::call::{Call, Step, agent_text};
 use super::hold::Holds;
 use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
@@ -250,11 +250,11 @@ impl Router {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
         let content_type = if body.is_empty() { None } else { headers.get(CONTENT_TYPE) };
-        let params = Params::read_from(|| agent_text(headers), method, query, content_type, body)?;
+        let params = Params::read(|| agent_text(headers), method, query, content_type, body)?;
         if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
             conn.keep_body(params.decoded_bytes());
         }
-        let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), Caller::Anybody);
+        let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), None);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
         let is_agreed = route.is_agreed && app.has_group();
         let is_exempt = is_agreed && route.is_ephemeral.is_some_and(|test| test(&call));
@@ -274,7 +274,7 @@ impl Router {
                 return Ok(Step::Answer(refusal));
             }
         };
-        call.caller = Caller::Admitted(admitted.clone());
+        call.caller = Some(admitted.clone());
         if route.reads_agreed() && admitted.standing() == Standing::Behind {
             return Err(Standing::Behind.refusal());
         }
@@ -286,7 +286,7 @@ impl Router {
                 return Ok(Step::Answer(reply));
             }
             // The use case needs the stamp that the request has just got.
-            call.caller = Caller::Admitted(admitted.clone());
+            call.caller = Some(admitted.clone());
         }
         if route.is_agreed && route.method != Method::GET { change_agreed(&call) } else { call.handle() }
     }
@@ -340,9 +340,8 @@ impl Router {
             match step? {
                 Step::Answer(reply) => return Ok(reply),
                 // No other program can add a route to this router, and no handler here has a command.
-                Step::Later(wait, reply) => return Ok(self.polls.delay(wait, conn, reply).await),
                 Step::Hold(wait, earlier, reply) => {
-                    return self.polls.delay_until(wait, conn, earlier, reply).await;
+                    return self.polls.delay(wait, conn, earlier, reply).await;
                 }
                 Step::Wait(wait) => step = wait.await,
                 Step::Bulk(work) => step = self.bulk.run(conn.peer().ip(), work).await.flatten(),

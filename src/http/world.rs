@@ -12,13 +12,13 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use super::call::{Call, Caller};
+use super::call::Call;
 use super::params::Params;
 use super::router::Router;
 use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::{Actuator, App};
+use crate::api::{Actuator, Admitted, App};
 use crate::auth::{Auth, Options, password};
 use crate::cluster::core::Settings;
 use crate::cluster::driver::PendingChanges;
@@ -207,7 +207,7 @@ impl World {
         let headers = HeaderMap::new();
         let (params, peer) = (Params::of_query(Some(query)), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let route = &ROUTES[0];
-        let (method, path, caller) = (&Method::GET, "/", Caller::Anybody);
+        let (method, path, caller) = (&Method::GET, "/", Some(Admitted::of_test("nacos")));
         let (switches, body) = (Switches::default(), Bytes::new());
         let (app, headers, switches, body) = (&self.app, &headers, &switches, &body);
         look(&Call { app, route, method, path, headers, params, body, switches, peer, caller })

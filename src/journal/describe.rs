@@ -93,9 +93,9 @@ fn update(Difference { before, after, healthy, enabled, weight }: Difference<'_>
 pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Place, change: &Transition) -> Entry {
     let (action, detail) = match (change.effect(), deed.cause) {
         (Effect::Added, _) => (Action::Registered, String::new()),
-        (Effect::Removed(_), Why::Silence) => (Action::Expired, String::new()),
-        (Effect::Removed(_), Why::Request) => (Action::Deregistered, String::new()),
-        (Effect::Removed(_), _) => (Action::Removed, String::new()),
+        (Effect::Removed, Why::Silence) => (Action::Expired, String::new()),
+        (Effect::Removed, Why::Request) => (Action::Deregistered, String::new()),
+        (Effect::Removed, _) => (Action::Removed, String::new()),
         (Effect::Changed(difference), _) => update(difference),
     };
     let mut entry = entry(at_ms, deed, Subject::of_service(Kind::Instance, service), action);

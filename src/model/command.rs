@@ -144,7 +144,14 @@ pub enum Command {
     Amend(Address, Patch),
     /// Presumes an ephemeral instance dead, so that clients don't get it. The command does nothing if a heartbeat has
     /// arrived since `last_beat_ms`.
-    Presume { key: InstanceKey, last_beat_ms: u64, cause: Presumption },
+    Presume {
+        /// The instance.
+        key: InstanceKey,
+        /// The time of its last heartbeat, in ms on the `AwakeClock`.
+        last_beat_ms: u64,
+        /// Why it is presumed dead.
+        cause: Presumption,
+    },
 }
 
 /// Why an instance is presumed dead.

@@ -30,7 +30,7 @@ pub(crate) use change_set::{ChangeSet, Terms};
 pub(crate) use key::IllegalName;
 pub(crate) use key::Key;
 pub(crate) use text::MAX_TEXT_BYTES;
-pub(crate) use text::{Digest, NumberedPiece, Piece, Text, TextId};
+pub(crate) use text::{NumberedPiece, Piece, Text, TextId};
 
 /// The names of the details of a configuration. They are those of Nacos' parameters.
 pub(crate) mod detail {

@@ -86,11 +86,6 @@ impl Metadata {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.bounds.is_empty()
     }
-
-    /// Returns the number of key-value pairs.
-    pub(crate) fn len(&self) -> usize {
-        self.0.bounds.len()
-    }
 }
 
 impl Default for Metadata {

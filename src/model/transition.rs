@@ -13,7 +13,7 @@ pub(crate) struct Transition {
 /// What a [`Transition`] amounts to.
 pub(crate) enum Effect<'t> {
     Added,
-    Removed(&'t Instance),
+    Removed,
     Changed(Difference<'t>),
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Difference<'t> {
 impl Transition {
     pub(crate) fn effect(&self) -> Effect<'_> {
         let Some(before) = &self.before else { return Effect::Added };
-        let Some(after) = &self.after else { return Effect::Removed(before) };
+        let Some(after) = &self.after else { return Effect::Removed };
         let healthy = (before.healthy != after.healthy).then_some(after.healthy);
         let enabled = (before.enabled != after.enabled).then_some(after.enabled);
         let weight = (before.weight != after.weight).then_some(after.weight);

@@ -165,7 +165,7 @@ impl Controls {
 
     fn replace(&self, fault: Fault) {
         if self.app.state().faults.set(fault) != fault {
-            tracing::info!(target: "nacre::node::owner", ?fault, "the owner of this node has changed what clients see");
+            tracing::info!(?fault, "the owner of this node has changed what clients see");
             self.app.registry.note_hang(fault == Fault::Hang);
             self.servers.iter().for_each(Server::note_fault);
         }

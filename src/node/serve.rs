@@ -103,7 +103,7 @@ impl Parts {
         let listed = late_list::names_this_node(Config::clone(&config), app.clone(), member_lookup.latest.subscribe());
         let grpc = addresses.grpc_port.map(|_| {
             let address = grpc.as_ref().unwrap_or(&http).local_addr().map(|own| own.to_string()).unwrap_or_default();
-            tracing::info!(target: "nacre::node::grpc", address, "clients of Nacos 2.x and 3.x can connect by gRPC");
+            tracing::info!(address, "clients of Nacos 2.x and 3.x can connect by gRPC");
             let entrances = Entrances { listener: grpc, handover: Some(server.hand_over_grpc()) };
             GrpcServer::start(grpc_server.clone(), &app, grpc::waits(&config), entrances)
         });

@@ -233,7 +233,7 @@ impl Audience {
         let mut listeners: Vec<Listener> = vec![
             Box::new(move |changes| health.note(changes)),
             Box::new(move |changes| push.note(changes)),
-            Box::new(move |changes| console.tally(changes)),
+            Box::new(move |changes| console.record(changes)),
         ];
         if !config.standalone {
             listeners.push(Box::new(move |changes| peers.add_all(changes)));

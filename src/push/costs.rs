@@ -57,13 +57,8 @@ impl Periods {
         }
     }
 
-    /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
-    pub(crate) fn closed(&self) -> Costs {
-        self.closed_with(&Self::default())
-    }
-
-    /// Like [`closed`](Self::closed), for the acknowledgements of both together.
-    pub(super) fn closed_with(&self, other: &Self) -> Costs {
+    /// Returns how long the acknowledgements of these periods and the `other` ones took in the last complete 15 s.
+    pub(super) fn closed(&self, other: &Self) -> Costs {
         let (one, other) = (self.closed, other.closed);
         let (count, max_ms) = (one.count + other.count, one.max_ms.max(other.max_ms));
         let sum_ms = one.sum_ms.saturating_add(other.sum_ms);
@@ -93,16 +88,16 @@ mod tests {
         periods.tick(begun);
         [4, 1, 1].into_iter().for_each(|cost_ms| periods.add(cost_ms));
         periods.tick(begun + 12_499);
-        assert_eq!(periods.closed(), Costs::default());
+        assert_eq!(periods.closed(&Periods::default()), Costs::default());
         periods.tick(begun + 12_500);
-        assert_eq!(periods.closed(), shown(4, 2.0));
+        assert_eq!(periods.closed(&Periods::default()), shown(4, 2.0));
         periods.add(7);
         periods.tick(begun + 27_499);
-        assert_eq!(periods.closed(), shown(4, 2.0));
+        assert_eq!(periods.closed(&Periods::default()), shown(4, 2.0));
         periods.tick(begun + 27_500);
-        assert_eq!(periods.closed(), shown(7, 7.0));
+        assert_eq!(periods.closed(&Periods::default()), shown(7, 7.0));
         periods.tick(begun + 42_500);
-        assert_eq!(periods.closed(), Costs::default(), "there was none");
+        assert_eq!(periods.closed(&Periods::default()), Costs::default(), "there was none");
     }
 
     #[test]

@@ -67,7 +67,7 @@ impl Deliveries {
 
     /// Returns the costs of these lists and the datagrams together.
     pub(super) fn costs_with(&self, udp: &Periods) -> Costs {
-        self.0.lock().periods.closed_with(udp)
+        self.0.lock().periods.closed(udp)
     }
 }
 

@@ -53,7 +53,7 @@ pub(crate) fn with_further_entries(instances: Vec<Listed>) -> Vec<Listed> {
 /// Returns the list of a service with the Unix time `now_ms`, or a later one. Its text is printed once for each state of
 /// the service. Fails if the list is too large for an answer.
 pub fn dated(service: &Service, key: &ListKey<'_>, now_ms: u64) -> Result<DatedList> {
-    if let Some(known) = service.list_at(key, now_ms) {
+    if let Some(known) = service.list(key, now_ms) {
         return Ok(known);
     }
     let view = service.view();

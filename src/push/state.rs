@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jiff::civil::Date;
 
-use super::costs::{Costs, Periods};
+use super::costs::Periods;
 use super::deaf::Deaf;
 use super::subscriptions::{NewSubscription, SubscriberKey, Subscriptions};
 use super::throttle::Throttle;
@@ -137,11 +137,6 @@ impl State {
             self.total = 0;
             self.unacknowledged.begin_day();
         }
-    }
-
-    /// Returns how long subscribers took to acknowledge datagrams in the last complete period of 15 s.
-    pub(crate) fn costs(&self) -> Costs {
-        self.periods.closed()
     }
 
     /// Renews the subscription of a client that has acknowledged a datagram. The Go client needs this. After a

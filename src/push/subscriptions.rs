@@ -244,11 +244,6 @@ impl Subscriptions {
         self.totals.total
     }
 
-    /// Number of services that have at least one subscription.
-    pub(crate) fn service_count(&self) -> usize {
-        self.services.len()
-    }
-
     /// Returns all services that have subscriptions, each with the number of its subscriptions.
     pub(crate) fn counts(&self) -> Vec<(ServiceKey, usize)> {
         self.services.iter().map(|(service, of_service)| (service.clone(), of_service.all.len())).collect()

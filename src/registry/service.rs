@@ -293,12 +293,8 @@ impl Service {
 
     /// Returns the list of instances that was built for an earlier request, if that request had the same parameters and
     /// the service hasn't changed since.
-    pub(crate) fn list(&self, key: &ListKey<'_>) -> Option<Bytes> {
-        self.lists.read().get(key).map(|list| list.printed().clone())
-    }
-
-    /// Returns the same list as [`list`](Self::list), with the time for a reader that gets it at `now_ms`.
-    pub(crate) fn list_at(&self, key: &ListKey<'_>, now_ms: u64) -> Option<DatedList> {
+    /// The list has the time for a reader that gets it at `now_ms`.
+    pub(crate) fn list(&self, key: &ListKey<'_>, now_ms: u64) -> Option<DatedList> {
         let lists = self.lists.read();
         lists.get(key).map(|list| list.at(self.note_sending(&lists, now_ms)))
     }

@@ -55,13 +55,21 @@ fn a_list_is_kept_until_the_service_changes() {
     let view = service.view();
     let bytes = Bytes::from_static(b"list");
     service.keep_list(&view, &PLAIN, &bytes);
-    assert_eq!(service.list(&PLAIN), Some(bytes.clone()));
-    assert_eq!(service.list(&ListKey { form: ListForm::GroupedNames, ..PLAIN }), None, "another answer");
-    assert_eq!(service.list(&ListKey { clusters: "A", ..PLAIN }), None, "another answer");
+    assert_eq!(service.list(&PLAIN, 0).map(|list| list.joined()), Some(bytes.clone()));
+    assert_eq!(
+        service.list(&ListKey { form: ListForm::GroupedNames, ..PLAIN }, 0).map(|list| list.joined()),
+        None,
+        "another answer"
+    );
+    assert_eq!(service.list(&ListKey { clusters: "A", ..PLAIN }, 0).map(|list| list.joined()), None, "another answer");
     put(&registry, first());
-    assert_eq!(service.list(&PLAIN), None, "a replaced instance is a change");
+    assert_eq!(service.list(&PLAIN, 0).map(|list| list.joined()), None, "a replaced instance is a change");
     service.keep_list(&view, &PLAIN, &bytes);
-    assert_eq!(service.list(&PLAIN), None, "what was built from an older state is not kept");
+    assert_eq!(
+        service.list(&PLAIN, 0).map(|list| list.joined()),
+        None,
+        "what was built from an older state is not kept"
+    );
 }
 
 #[test]
@@ -72,11 +80,15 @@ fn a_service_keeps_few_lists_whatever_clients_ask_for() {
     for name in &names {
         service.keep_list(&view, &ListKey { clusters: name, ..PLAIN }, &Bytes::from_static(b"x"));
     }
-    let kept = names.iter().filter(|name| service.list(&ListKey { clusters: name, ..PLAIN }).is_some()).count();
+    let kept = names.iter().filter(|name| service.list(&ListKey { clusters: name, ..PLAIN }, 0).is_some()).count();
     assert_eq!(kept, 4);
     let long = "c".repeat(2_000);
     service.keep_list(&view, &ListKey { clusters: &long, ..PLAIN }, &Bytes::from_static(b"x"));
-    assert_eq!(service.list(&ListKey { clusters: &long, ..PLAIN }), None, "its parameter alone would take memory");
+    assert_eq!(
+        service.list(&ListKey { clusters: &long, ..PLAIN }, 0).map(|list| list.joined()),
+        None,
+        "its parameter alone would take memory"
+    );
 }
 
 #[test]

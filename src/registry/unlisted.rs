@@ -101,11 +101,6 @@ impl Unlisted {
         self.state.read().queues.iter().map(Queue::len).sum()
     }
 
-    /// Whether no removed or expired instance is remembered.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
     /// Finds a removed or expired instance by its key.
     pub fn get(&self, key: &InstanceKey) -> Option<Arc<Instance>> {
         self.state.read().get(key).cloned()
@@ -352,7 +347,7 @@ mod tests {
     fn a_node_that_stands_alone_remembers_nothing() {
         let unlisted = Unlisted::default();
         unlisted.put(key_at("a"), Arc::new(tombstone(5)), 5);
-        assert!(unlisted.is_empty() && unlisted.get(&key_at("a")).is_none());
+        assert!(unlisted.len() == 0 && unlisted.get(&key_at("a")).is_none());
     }
 
     #[test]

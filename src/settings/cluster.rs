@@ -16,7 +16,7 @@ pub(crate) const MEMBERS_KEY: &str = "nacos.member.list";
 settings! {
     /// How the members of the cluster send their data to each other, and when a member counts as down (`spec/distro.md`
     /// 13 and `spec/members.md` 3).
-    pub struct ClusterSettings {
+    pub(crate) struct ClusterSettings {
         /// Number of requests to another member that may fail in a row. After one more failure, that member counts as
         /// down.
         pub max_failures: u32 = key("nacos.core.member.fail-access-cnt", "3"), whole(0, 1_000);
@@ -44,7 +44,7 @@ settings! {
 
 settings! {
     /// An HTTP server that answers with the list of members, in the format of `cluster.conf` (`spec/members.md` 1).
-    pub struct AddressServer {
+    pub(crate) struct AddressServer {
         /// IP address or host name.
         pub host: String = key("address.server.domain", "jmenv.tbsite.net"), value::host;
         /// TCP port.

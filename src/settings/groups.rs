@@ -95,7 +95,7 @@ pub(crate) enum V1Like {
 
 settings! {
     /// How the store on disk is written.
-    pub struct StoreSettings {
+    pub(crate) struct StoreSettings {
         /// How safely a change must be stored before the client gets a success.
         pub durability: Durability = key("nacre.store.durability", "synced"), one_of(Durability::WORDS);
         /// Interval in ms at which the store writes to the disk, if the durability is [`Durability::Interval`].
@@ -114,7 +114,7 @@ settings! {
 
 settings! {
     /// How the node restores its data when it starts again.
-    pub struct RestoreSettings {
+    pub(crate) struct RestoreSettings {
         /// Longest downtime in ms after which restored instances are healthy at first. After a longer downtime, they
         /// are left out of the lists of clients until their first heartbeat.
         pub(crate) max_downtime_ms: u64 = key("nacre.restore.max-downtime-ms", "300000"), whole(0, MAX_MS);
@@ -126,7 +126,7 @@ settings! {
 settings! {
     /// Whether the node removes instances whose heartbeats have stopped, and when it removes services without instances
     /// (`spec/health.md` 1.2 and 4).
-    pub struct NamingSettings {
+    pub(crate) struct NamingSettings {
         /// Whether instances that send no more heartbeats are removed. Otherwise they only become unhealthy.
         pub(crate) expire_instance: bool = key("nacos.naming.expireInstance", "true"), boolean;
         /// Whether empty services are removed.
@@ -141,7 +141,7 @@ settings! {
 
 settings! {
     /// Limits of the HTTP server.
-    pub struct HttpLimits {
+    pub(crate) struct HttpLimits {
         /// Maximum size of a request line with its headers, in bytes. Clients send up to 20 kB of metadata in the
         /// query, so a limit below 32 KiB is not allowed.
         pub(crate) max_header_bytes: usize = live("server.max-http-header-size", "128KB"), size("32KB", "16MB");
@@ -170,7 +170,7 @@ settings! {
 settings! {
     /// Settings of Raft, the protocol that keeps persistent data equal on all members of the cluster.
     #[derive(Copy)]
-    pub struct RaftSettings {
+    pub(crate) struct RaftSettings {
         /// If the other members haven't heard from the leader for this time in ms, they elect a new one.
         pub(crate) election_timeout_ms: u64 =
             key("nacos.core.protocol.raft.data.election_timeout_ms", "1000"), whole(200, 60_000);
@@ -182,7 +182,7 @@ settings! {
 
 settings! {
     /// Limits for changes that wait to be written to disk.
-    pub struct CommitLimits {
+    pub(crate) struct CommitLimits {
         /// Largest number of changes that wait to be written to disk. Further changes are refused.
         pub(crate) queue_len: usize = key("nacre.commit.queue-len", "16384"), whole(1, 1 << 20);
         /// Largest number of rows that are written to disk together.

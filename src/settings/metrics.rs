@@ -12,7 +12,7 @@ const BIND_KEY: &str = "nacre.metrics.bind";
 
 settings! {
     /// Which pages below the path `/actuator` the node serves, and on which ports.
-    pub struct MetricsSettings {
+    pub(crate) struct MetricsSettings {
         /// Names of the pages that the node serves on the port for clients, such as `health`; `*` stands for all pages.
         pub include: Vec<String> = key("management.endpoints.web.exposure.include", "health"), names;
         /// Names of pages that are not served on the port for clients, even if they are in `include`.

@@ -25,7 +25,6 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
-use super::targets;
 use survey::LEAST_BYTES;
 pub(super) use survey::on_disk;
 pub(crate) use survey::{Bound, DiskLimits, Fullness, Live, Survey, strain};
@@ -189,7 +188,7 @@ impl DiskBudget {
             limits.fullness = Fullness::Fits;
         }
         if has_fitted && limits.fullness != Fullness::Fits {
-            tracing::warn!(target: targets::BUDGET, "{}", with_advice(NO_COMPACTION));
+            tracing::warn!("{}", with_advice(NO_COMPACTION));
         }
         let mut state = self.state.lock();
         (state.survey, state.limits) = (Some(survey), Some(limits));

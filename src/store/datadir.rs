@@ -31,7 +31,7 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::{StoreError, targets};
+use super::StoreError;
 use crate::error::with_remedy;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
@@ -68,7 +68,7 @@ impl DataDir {
         if let Err(error) = close_to_others(&self.dir) {
             let folder = self.dir.display();
             self.warned.get_or_init(|| {
-                tracing::warn!(target: targets::DATADIR, %folder, %error, "the data folder stays open to other users");
+                tracing::warn!(%folder, %error, "the data folder stays open to other users");
             });
         }
         if is_new {

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use super::datadir::layout::SNAPSHOT;
 use super::datadir::{DataDir, free_name, utc};
 use super::wal::{self, Wal};
-use super::{StoreError, codec, targets};
+use super::{StoreError, codec};
 use crate::error::{Error, Result};
 use crate::model::Durability;
 use crate::model::format::Level;
@@ -130,7 +130,7 @@ impl RaftLog {
         if let Some(damage) = damage {
             drop(log);
             let aside = move_aside(dir, "damaged", wall_now_ms)?;
-            tracing::error!(target: targets::RAFT_LOG, moved_aside = ?aside, "{} was damaged: {damage}", dir.display());
+            tracing::error!(moved_aside = ?aside, "{} was damaged: {damage}", dir.display());
             (log, content, _) = read(dir)?;
         }
         snapshot::remove_unfinished(&DataDir::at(dir));
@@ -143,7 +143,7 @@ impl RaftLog {
         let opened = if is_long { disk.roll(&content) } else { disk.rewrite(&content) };
         let raft_log = Self { content, snapshots: SnapshotStore::Folder(DataDir::at(dir)), disk: Some(disk) };
         if let Err(reason) = opened {
-            tracing::error!(target: targets::RAFT_LOG, "{} can't be written: {reason}", dir.display());
+            tracing::error!("{} can't be written: {reason}", dir.display());
         }
         Ok(raft_log)
     }
@@ -201,11 +201,6 @@ impl RaftLog {
     /// Whether the Raft data of this node are stored on disk and not only in memory.
     pub(crate) fn is_on_disk(&self) -> bool {
         self.disk.is_some()
-    }
-
-    /// Whether a write has failed and [`rewrite`](Self::rewrite) hasn't succeeded since.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.disk.as_ref().is_some_and(|disk| !disk.log.is_writable())
     }
 
     /// Makes all writes fail until [`rewrite`](Self::rewrite) is called.
@@ -532,7 +527,7 @@ mod tests {
         first.write(put(1..3)).unwrap();
         first.break_disk();
         assert!(first.write(put(3..4)).is_err());
-        assert!(first.has_failed() && first.write(put(4..5)).is_err());
+        assert!(first.write(put(4..5)).is_err());
         first.rewrite().unwrap();
         first.write(put(5..6)).unwrap();
         drop(first);

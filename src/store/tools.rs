@@ -30,20 +30,18 @@ mod verify;
 use std::fmt;
 use std::path::PathBuf;
 
-pub(crate) use compact::{Compacted, compact, compact_with_scratch};
+pub(crate) use compact::{compact, compact_with_scratch};
 pub use export::export;
-pub(crate) use export::{Exported, export_rows};
+pub(crate) use export::export_rows;
 pub(crate) use file_owner::Owner;
 pub(crate) use format::Export;
-pub(crate) use import::Imported;
 pub use import::import;
-pub(crate) use import::{check_vacant, fill, import_within};
+pub(crate) use import::{check_vacant, fill};
 pub(crate) use incoming::{check_importable, check_row, rows_of_export};
-pub(crate) use inspect::{Inspection, inspect};
+pub(crate) use inspect::inspect;
 pub(crate) use nacos::{nacos_cluster, nacos_service};
 pub(crate) use reading::{has_user, settings, stored_rows};
 pub(super) use rescue::check_not_interrupted;
-pub(crate) use verify::Verdict;
 pub use verify::verify;
 
 /// The data folder on which a command such as `nacre store verify` works, and a callback that reports the progress.

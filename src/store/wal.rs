@@ -46,12 +46,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::sled::Engine;
+use super::StoreError;
 use super::datadir::fence::Fence;
 use super::datadir::layout::{self, BACKUP_SERIES, CONFIGURATIONS_MARK, COPY_MARK};
 use super::datadir::lock::Lock;
 use super::datadir::tail::{Checkpoint, GenerationList, Tail};
 use super::datadir::{Current, DataDir, explained, unusable};
-use super::{StoreError, targets};
 use crate::error::Result;
 use crate::model::format::{self, Level};
 use crate::os::files::{Space, open_to_sync};
@@ -262,7 +262,6 @@ impl Wal {
                 let aside = self.fence.move_aside(leftover, self.checkpoint.alive_ms)?;
                 let aside = aside.display();
                 tracing::error!(
-                    target: targets::WAL,
                     moved_aside = %aside,
                     "some batches follow a lost one or are from another store, so they are kept but not used"
                 );
@@ -306,7 +305,7 @@ impl Wal {
             && self.has_folder()
             && let Err(error) = self.folder.create_file(CONFIGURATIONS_MARK)
         {
-            tracing::warn!(target: targets::WAL, %error, "the file {CONFIGURATIONS_MARK} can't be created");
+            tracing::warn!(%error, "the file {CONFIGURATIONS_MARK} can't be created");
         }
         self.level = self.level.max(level);
     }
@@ -333,7 +332,7 @@ impl Wal {
         // The mark only saves work: the data are complete with any number in it, and without it.
         let line = format!("{}\n", self.first);
         if let Err(error) = self.folder.create_file(COPY_MARK).and_then(|mut file| file.write_all(line.as_bytes())) {
-            tracing::warn!(target: targets::WAL, %error, "the file {COPY_MARK} can't be written");
+            tracing::warn!(%error, "the file {COPY_MARK} can't be written");
         }
         Ok(self.first)
     }
@@ -376,11 +375,7 @@ impl Wal {
             if let Err(error) = gone {
                 // This folder remains, so keep the newer ones too. They may record that some of its rows were removed,
                 // which a recovery from damage and the releases up to 0.5.0 need to know.
-                tracing::warn!(
-                    target: targets::WAL,
-                    "{} is no longer needed but can't be removed: {error}",
-                    layout::generation(older)
-                );
+                tracing::warn!("{} is no longer needed but can't be removed: {error}", layout::generation(older));
                 break;
             }
         }
@@ -416,7 +411,7 @@ fn disown_fuller_backups(folder: &DataDir, found: &WalReport) {
         && let Err(error) = folder.remove(BACKUP_SERIES)
         && error.kind() != ErrorKind::NotFound
     {
-        tracing::warn!(target: targets::DATADIR, %error, "the file {BACKUP_SERIES} can't be removed");
+        tracing::warn!(%error, "the file {BACKUP_SERIES} can't be removed");
     }
 }
 

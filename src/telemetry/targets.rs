@@ -1,7 +1,8 @@
-//! Defines the `tracing` targets of the alarms, and lets log filters use the targets of other releases for them.
+//! Defines the `tracing` targets of the alarms.
 //!
-//! Those other targets are *aliases*. For example, the filter `nacre::alarms=warn` matches the alias
-//! `nacre::alarms::incidents`, so it also applies to the lines with the target `nacre::api::incidents`.
+//! They lie below `nacre::api`, so the lines go to `naming-server.log`. A log filter may also name them by the paths of
+//! their modules, which are *aliases*. For example, the filter `nacre::alarms=warn` matches the alias
+//! `nacre::alarms::incidents`, so it applies to the lines with the target `nacre::api::incidents`.
 
 pub(crate) const INCIDENTS: &str = "nacre::api::incidents";
 pub(crate) const MISSES: &str = "nacre::api::misses";
@@ -9,8 +10,7 @@ pub(crate) const NOTIFICATIONS: &str = "nacre::api::notifications";
 pub(crate) const UNMATCHED: &str = "nacre::api::notifications::unmatched";
 
 /// Each alias with its target.
-const ALIASES: [(&str, &str); 5] = [
-    ("nacre::api::outages", INCIDENTS),
+const ALIASES: [(&str, &str); 4] = [
     ("nacre::alarms::incidents", INCIDENTS),
     ("nacre::alarms::misses", MISSES),
     ("nacre::alarms::notifications", NOTIFICATIONS),

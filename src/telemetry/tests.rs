@@ -135,7 +135,7 @@ fn a_filter_may_name_a_target_or_its_alias() {
         ("nacre::alarms", [1, 1, 0]),
         ("nacre::alarms=warn,nacre::api=warn", [1, 1, 1]),
         ("nacre::alarms=warn,nacre::api=off", [1, 1, 0]),
-        ("nacre::api::outages=warn", [1, 0, 0]),
+        ("nacre::alarms::incidents=warn", [1, 0, 0]),
         ("nacre::alarms::incidents=off,nacre::alarms=warn", [0, 1, 0]),
         ("nacre::api::incidents=off,nacre::alarms=warn", [0, 1, 0]),
         ("nacre=info,nacre::alarms=error", [0, 0, 1]),

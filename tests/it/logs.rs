@@ -221,20 +221,8 @@ fn standard_error_has_the_local_time_in_both_formats() {
 }
 
 #[test]
-fn a_filter_finds_the_lines_of_the_program_below_the_released_module() {
-    let mut server = Server::stopped(&[], |_| {});
-    server.set_variable("RUST_LOG", "nacre::node=info");
-    server.restart();
-    server.signal("HUP");
-    server.wait_for_output("nacre::node::reload: SIGHUP");
-    assert!(server.term().success());
-    let lines = ["Nacos started successfully", "nacre::node::signals: SIGTERM", "nacre::node: stopped"];
-    assert!(lines.iter().all(|line| server.log().contains(line)), "{}", server.log());
-}
-
-#[test]
-fn the_filters_of_all_releases_find_an_outage() {
-    for target in ["nacre::api", "nacre::api::outages", "nacre::alarms"] {
+fn a_filter_finds_an_outage_by_its_target_and_by_its_alias() {
+    for target in ["nacre::api", "nacre::alarms"] {
         let mut server = Server::stopped(&[], |_| {});
         server.set_variable("RUST_LOG", &format!("error,nacre::node=info,{target}=warn"));
         server.configure("nacre.journal.outage-ms=1000");

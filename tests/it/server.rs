@@ -244,7 +244,7 @@ impl Server {
         let status = self.wait_end(STOP_TIMEOUT);
         // Wine 8 itself sometimes gets SIGSEGV at the very end, see `wait_stopped` in tests/systems/wine.py.
         let has_wine_crashed = is_under_wine() && status.signal() == Some(11);
-        if has_wine_crashed && self.log().trim_end().ends_with("nacre::node: stopped") {
+        if has_wine_crashed && self.log().trim_end().ends_with("nacre::cli::serve: stopped") {
             return ExitStatus::default();
         }
         status

@@ -145,7 +145,7 @@ class Node(nodes.Node):
         status = self.process.wait(LIMIT_S)
         # Wine 8 itself sometimes crashes if threads end together with their process, also for ten lines of C. A crash
         # of the program would be an exception of Windows, and give another status.
-        is_wines = status == -signal.SIGSEGV and self.log.read_bytes().rstrip().endswith(b"nacre::node: stopped")
+        is_wines = status == -signal.SIGSEGV and self.log.read_bytes().rstrip().endswith(b"nacre::cli::serve: stopped")
         is_under_wine = starts(Path(self.process.args[0])).exists()
         that(status == 0 or (is_wines and is_under_wine), f"{self.home.name} has ended with status {status}")
 

@@ -99,7 +99,7 @@ impl Connected {
         cluster.on_leave(Box::new(move |keys| {
             if let Some(connected) = connected.upgrade() {
                 let stamp = connected.app.commit.time().stamp();
-                connected.keeper.lock().note_leave_as_of(keys, Some(stamp), connected.app.clock.now_ms());
+                connected.keeper.lock().note_leave(keys, Some(stamp), connected.app.clock.now_ms());
             }
         }));
     }

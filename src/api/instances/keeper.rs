@@ -323,7 +323,7 @@ impl Keeper {
         });
         let (shared, free): (Vec<_>, Vec<_>) = replaced.into_iter().partition(|key| self.holds(key));
         if self.registry.is_member() {
-            self.note_leave(&shared, now_ms);
+            self.note_leave(&shared, None, now_ms);
         }
         free
     }
@@ -342,7 +342,7 @@ impl Keeper {
             keys.push(named);
         }
         let (held, free): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| self.holds(key));
-        self.note_leave(&held, now_ms);
+        self.note_leave(&held, None, now_ms);
         Some(free)
     }
 

@@ -22,7 +22,6 @@ use crate::node::{Addresses, Controls, VERBS, Verb};
 use crate::os::process::{has_piped_input, parent_id};
 use crate::os::task::spawn_blocking;
 
-const LOG: &str = "nacre::node::parent";
 const PARENT_POLL: Duration = Duration::from_millis(100);
 const READY_POLL: Duration = Duration::from_millis(5);
 /// The longest line, which leaves room for the largest configuration with all its characters escaped.
@@ -45,7 +44,7 @@ pub(super) fn follow() -> Result<Lines> {
             }
         })?;
     } else if !has_piped_input() {
-        tracing::warn!(target: LOG, "--owned: this node outlives its parent, because its standard input is no pipe");
+        tracing::warn!("--owned: this node outlives its parent, because its standard input is no pipe");
     }
     if has_piped_input() {
         end_after("standard input has ended", move || {
@@ -61,7 +60,7 @@ pub(super) fn follow() -> Result<Lines> {
             }
         })?;
     } else {
-        tracing::warn!(target: LOG, "--owned: this node takes no commands, because its standard input is no pipe");
+        tracing::warn!("--owned: this node takes no commands, because its standard input is no pipe");
     }
     Ok(lines)
 }
@@ -71,7 +70,7 @@ fn log_ignored(line: &[u8]) {
     if let Some(word) = line.split(u8::is_ascii_whitespace).find(|word| !word.is_empty()) {
         let word = String::from_utf8_lossy(word.get(..MAX_LOGGED_BYTES).unwrap_or(word));
         let commands = VERBS.map(|(name, ..)| name).join(", ");
-        tracing::warn!(target: LOG, ?word, commands, "--owned: a line is ignored, because it begins with no command");
+        tracing::warn!(?word, commands, "--owned: a line is ignored, because it begins with no command");
     }
 }
 
@@ -144,6 +143,6 @@ fn answer(result: Result<Value>) -> Value {
 
 fn print(line: &Value) {
     if let Err(error) = writeln!(io::stdout(), "{line}") {
-        tracing::warn!(target: LOG, %error, "--owned: a line for the parent can't be printed");
+        tracing::warn!(%error, "--owned: a line for the parent can't be printed");
     }
 }

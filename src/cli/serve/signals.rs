@@ -14,8 +14,6 @@ use crate::os::signals::{Hangups, Stops};
 use crate::os::task::erased;
 use crate::settings::{self, Config, Diff, Flags};
 
-const LOG: &str = "nacre::node::signals";
-const RELOAD_LOG: &str = "nacre::node::reload";
 /// Exit code after a second stop signal. The process then ends at once: running requests are cut off, and the store is
 /// left as after a crash.
 const EXIT_CODE_FORCED: i32 = 1;
@@ -45,7 +43,7 @@ pub(super) fn stop_requested(runtime: &Handle) -> Result<impl Future<Output = ()
     let mut stops = Stops::listen().map_err(refused)?;
     Ok(async move {
         let name = stops.next().await;
-        tracing::info!(target: LOG, "{name}: stopping");
+        tracing::info!("{name}: stopping");
         tokio::spawn(erased(async move {
             let name = stops.next().await;
             end_at_once(&format!("{name} again"), EXIT_CODE_FORCED);
@@ -55,7 +53,7 @@ pub(super) fn stop_requested(runtime: &Handle) -> Result<impl Future<Output = ()
 
 /// Ends the process without waiting for requests or closing the store.
 pub(super) fn end_at_once(reason: &str, exit_code: i32) {
-    tracing::warn!(target: LOG, "{reason}: ending at once");
+    tracing::warn!("{reason}: ending at once");
     std::thread::sleep(LOG_FLUSH_TIME);
     std::process::exit(exit_code);
 }
@@ -67,7 +65,7 @@ pub(super) async fn reload(mut hangups: Hangups, flags: Flags, node: Reloader, a
         let flags = flags.clone();
         match node.reload(move || Config::load(&flags, settings::environment())).await {
             Ok(found) => log_changes(&found),
-            Err(error) => tracing::error!(target: RELOAD_LOG, "SIGHUP: the configuration is unchanged: {error}"),
+            Err(error) => tracing::error!("SIGHUP: the configuration is unchanged: {error}"),
         }
         systemd::ready(&systemd::status(&app));
     }
@@ -75,14 +73,14 @@ pub(super) async fn reload(mut hangups: Hangups, flags: Flags, node: Reloader, a
 
 fn log_changes(found: &Diff) {
     if found.is_empty() {
-        tracing::info!(target: RELOAD_LOG, "SIGHUP: the configuration was read again and has not changed");
+        tracing::info!("SIGHUP: the configuration was read again and has not changed");
     }
     if !found.live.is_empty() {
         let changed = found.live.join(",");
-        tracing::info!(target: RELOAD_LOG, changed, "SIGHUP: the changed settings are now in effect");
+        tracing::info!(changed, "SIGHUP: the changed settings are now in effect");
     }
     if !found.at_start.is_empty() {
         let changed = found.at_start.join(",");
-        tracing::warn!(target: RELOAD_LOG, changed, "SIGHUP: these settings take effect at the next start");
+        tracing::warn!(changed, "SIGHUP: these settings take effect at the next start");
     }
 }

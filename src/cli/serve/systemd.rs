@@ -13,7 +13,6 @@ use crate::model::plural::counted;
 use crate::os::systemd::{self, Notice};
 use crate::store::Progress;
 
-const LOG: &str = "nacre::node::systemd";
 /// While the node reads a large amount of stored data, it asks systemd this often to extend the start timeout. Each
 /// request extends it by [`EXTEND_FOR`].
 const EXTEND_EVERY: Duration = Duration::from_secs(2);
@@ -29,7 +28,7 @@ const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
 fn notify(notices: &[Notice<'_>]) {
     if let Err(error) = systemd::notify(notices) {
-        tracing::debug!(target: LOG, %error, "the service manager can't be notified");
+        tracing::debug!(%error, "the service manager can't be notified");
     }
 }
 
@@ -139,7 +138,7 @@ pub(super) async fn watch(app: Arc<App>) {
         match parts.iter().find(|(_, alive)| !alive) {
             None => notify(&[Notice::Watchdog, Notice::Status(&status(&app))]),
             Some((part, _)) => {
-                tracing::error!(target: LOG, part, "this part of the node is stuck, so the watchdog messages stop");
+                tracing::error!(part, "this part of the node is stuck, so the watchdog messages stop");
                 notify(&[Notice::Status(&format!("the {part} is stuck"))]);
             }
         }

@@ -48,11 +48,6 @@ impl Query {
         self.text.len()
     }
 
-    /// Returns true if the text is empty.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.text.is_empty()
-    }
-
     /// Returns the path with all parameters.
     pub(crate) fn into_text(self) -> String {
         self.text
@@ -69,6 +64,6 @@ mod tests {
         assert_eq!(query.len(), 61);
         assert_eq!(query.into_text(), "/nacos/v1/ns/x?a%20b=c%26d%3De%2Bf&k=%7B%22%C3%A4%22%7D~-._&=");
         assert_eq!(Query::form().with("a", "1").with("b", "2").into_text(), "a=1&b=2");
-        assert!(Query::form().is_empty());
+        assert_eq!(Query::form().into_text(), "");
     }
 }

@@ -7,6 +7,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use super::fake::{Does, Fake, answer, nobody};
+use super::pool::MAX_FORWARDS;
 use super::*;
 use crate::model::member::Member;
 

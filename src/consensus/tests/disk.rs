@@ -9,6 +9,7 @@ use std::future::ready;
 use super::*;
 use crate::commit::direct::{carry_out, carry_out_agreed};
 use crate::consensus::log::{ID, json};
+use crate::consensus::state_machine::Applying;
 use crate::model::Row;
 use crate::model::fact::Stamp;
 use crate::model::settings::{Setting, SettingKey};

@@ -6,6 +6,7 @@ use crate::model::configuration::{
 };
 use crate::model::fixtures::{namespace_row, role_row, setting_row, user_row};
 use crate::model::kind::RowKind;
+use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
 use crate::model::{ClusterKey, Row};
@@ -95,7 +96,7 @@ async fn every_kind_of_row_survives_restart_compaction_export_import_and_snapsho
 
     let job = |number| Job { dir: dirs.of(number), progress: &|_, _, _| {} };
     tools::export(&job(1), Some(&dirs.of(2)), false).unwrap();
-    tools::import(&job(3), Some(&dirs.of(2)), false).unwrap();
+    tools::import(&job(3), Some(&dirs.of(2)), false, MAX_DOWNTIME_MS).unwrap();
     assert_eq!(rows_of(&restart(&dirs.of(3)).1), all, "export and import");
 
     let (agreed, own): (Vec<Row>, Vec<Row>) = all.into_iter().partition(|row| RowKind::of(row).is_agreed());

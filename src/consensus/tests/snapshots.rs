@@ -8,6 +8,7 @@ use tokio::io::AsyncReadExt;
 use super::disk::Direct;
 use super::*;
 use crate::consensus::snapshot::{Meta, Taken};
+use crate::consensus::state_machine::Applying;
 use crate::consensus::types::{Config, Fault, Position};
 use crate::model::fixtures::role_row;
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, Row};

@@ -58,7 +58,7 @@ pub(super) fn viewer(view: &View, key: &Key, version: Version, content: &Content
 /// The API of Nacos can't serve this purpose. It gives a variant to a browser that matches its rule, and a node in
 /// doubt refuses to say that a text is missing, which the editor must know to publish it again.
 pub(in crate::console) fn answer(call: &Call<'_>) -> Result<Step> {
-    let (key, admitted) = (key_in(&call.params)?, call.admitted()?.into_owned());
+    let (key, admitted) = (key_in(&call.params)?, call.admitted()?.clone());
     let variant = call.params.given("variant").map(str::to_owned);
     let number = call.params.optional("version", "").parse().ok();
     let view = View::of(call, PATH);

@@ -29,7 +29,7 @@ pub(super) fn subject<'c>(call: &'c Call<'_>, name: &str) -> Result<Option<&'c s
     let Some(first) = call.params.raw(name) else { return Ok(None) };
     // A person of a directory logs in as `ann` and is `LDAP_ann`. A local user `ann` is somebody else.
     let is_other_login =
-        || call.caller.user().is_some_and(|caller| **caller != *first) && !first.is_empty() && token_of(call).is_none();
+        || call.user().is_some_and(|caller| **caller != *first) && !first.is_empty() && token_of(call).is_none();
     let fault = if call.params.iter().any(|(known, value)| known == name && value != first) {
         "has two values"
     } else if name == "username" && call.route.method != Method::GET && is_other_login() {

@@ -29,7 +29,7 @@ pub(crate) fn list(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /v3/auth/permission`: says whether a role has this permission already. `rw` includes `r` and `w`.
 pub(in crate::http) fn exists(call: &Call<'_>) -> Result<Step> {
     let (role, resource, action) = permission(call)?;
-    forms::data(call, &accounts::has_permission(call.app, &*call.admitted()?, &role, &resource, &action)?)
+    forms::data(call, &accounts::has_permission(call.app, call.admitted()?, &role, &resource, &action)?)
 }
 
 /// Handles `POST permissions`: adds a permission to a role. At least one user must have this role.

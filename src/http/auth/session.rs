@@ -54,7 +54,7 @@ fn require_console(call: &Call<'_>) -> Result<()> {
 ///
 /// Only tokens of the web console are renewed. A token of the login API ends at the time that it names.
 pub(crate) fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
-    let user = call.caller.user().filter(|user| !outsiders::is_outsider(call.app, user))?;
+    let user = call.user().filter(|user| !outsiders::is_outsider(call.app, user))?;
     let claims = accounts::read_token(call.app, token(call)?)?;
     let ttl_s = call.app.auth.policy().tokens.ttl_s();
     let is_old = claims.expires_s.saturating_sub(now_s()) < ttl_s / 2;

@@ -20,7 +20,7 @@ fn answer_bool(value: bool) -> Result<Step> {
 /// the single namespace in `namespaceId`. With `checkNamespaceIdExist=true`, the answer says whether the namespace in
 /// `customNamespaceId` exists.
 pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
-    let count = namespaces::configuration_counts(call.app, &*call.admitted()?);
+    let count = namespaces::configuration_counts(call.app, call.admitted()?);
     let one = call.params.raw("show") == Some("all");
     let check = call.params.raw("checkNamespaceIdExist") == Some("true");
     let is_like_2 = call.is_like_2();

@@ -100,7 +100,7 @@ pub(crate) fn report(call: &Call<'_>) -> Result<Step> {
 pub(crate) fn leave(call: &Call<'_>) -> Result<Step> {
     let notify = call.boolean("notifyOtherMembers", true)?;
     let addresses = member::addresses(json_body(call)?)?;
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Wait(Box::pin(async move {
         members::leave(&app, &admitted, addresses, notify).await;
         Step::json(wrapped::success_text("ok"))

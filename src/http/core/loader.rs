@@ -42,7 +42,7 @@ fn destination(call: &Call<'_>) -> Result<Option<Destination>> {
 
 /// Handles `GET current`: answers with the connections of this node, by their ids.
 pub(in crate::http) fn current(call: &Call<'_>) -> Result<Step> {
-    let (api, app, admitted) = (api_of(call), call.app.clone(), call.admitted()?.into_owned());
+    let (api, app, admitted) = (api_of(call), call.app.clone(), call.admitted()?.clone());
     Ok(Step::Blocking(Box::new(move || {
         let (all, now_ms) = (balance::list(&app, &admitted), app.date_ms());
         let by_id = all.iter().map(|open| (open.id().to_string(), connection(open, now_ms)));
@@ -106,7 +106,7 @@ pub(in crate::http) fn reload_current(call: &Call<'_>) -> Result<Step> {
     handle(call, &["count"], |call| {
         let wrong = |_| Error::Input("count must be the number of connections that stay, 0 or more".into());
         let keep = call.params.required("count")?.parse().map_err(wrong)?;
-        balance::reduce(call.app, &*call.admitted()?, keep, destination(call)?);
+        balance::reduce(call.app, call.admitted()?, keep, destination(call)?);
         done(api_of(call), "success")
     })
 }
@@ -117,7 +117,7 @@ pub(in crate::http) fn reload_client(call: &Call<'_>) -> Result<Step> {
         let (api, text, to) = (api_of(call), call.params.required("connectionId")?, destination(call)?);
         let unknown = Step::Answer(Reply::failure(Failure::NotFound, &format!("there is no connection '{text}'")));
         let Some(id) = ClientId::parse(text) else { return Ok(unknown) };
-        let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+        let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
         Ok(Step::Wait(Box::pin(async move {
             if balance::move_one(&app, &admitted, id, to).await? { done(api, "success") } else { Ok(unknown) }
         })))
@@ -132,7 +132,7 @@ pub(in crate::http) fn smart_reload(call: &Call<'_>) -> Result<Step> {
         let tolerance = text.map_or(Some(TOLERANCE), |text| text.trim_end_matches(['f', 'F']).parse().ok());
         let wrong = || Error::Input("loaderFactor must be a number from 0 to 1".into());
         let tolerance = tolerance.filter(|share| (0.0..=1.0).contains(share)).ok_or_else(wrong)?;
-        let (api, app, admitted) = (api_of(call), call.app.clone(), call.admitted()?.into_owned());
+        let (api, app, admitted) = (api_of(call), call.app.clone(), call.admitted()?.clone());
         Ok(Step::Wait(Box::pin(async move {
             balance::balance(&app, &admitted, tolerance).await?;
             done(api, "Ok")
@@ -148,5 +148,5 @@ pub(in crate::http) fn take_order(call: &Call<'_>) -> Result<Step> {
     }
     let unknown = |_| Error::Input("the body is no order that this node knows".into());
     let order: Order = serde_json::from_slice(call.body).map_err(unknown)?;
-    Step::json(json::to_vec(&balance::carry_out(call.app, &*call.admitted()?, &order)))
+    Step::json(json::to_vec(&balance::carry_out(call.app, call.admitted()?, &order)))
 }

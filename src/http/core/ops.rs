@@ -37,7 +37,7 @@ pub(crate) fn raft(call: &Call<'_>) -> Result<Step> {
     if let Err(error) = check_snapshot(call, text("groupId"), text("command").unwrap_or_default()) {
         return Step::json(wrapped::failed(error.message()));
     }
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Wait(Box::pin(async move {
         Step::json(match make_snapshot(&app, &admitted).await {
             Ok(()) => wrapped::success(b"null"),

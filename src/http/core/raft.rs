@@ -15,7 +15,7 @@ use crate::http::reply::Reply;
 pub(crate) fn ask(call: &Call<'_>) -> Result<Step> {
     let group = call.app.consensus.clone().ok_or_else(|| Error::Refused("this node stands alone".into()))?;
     let body = Bytes::copy_from_slice(call.body);
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     let is_old = move || age::is_old(&app, &admitted);
     Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_message(&body, is_old).await?))) })))
 }

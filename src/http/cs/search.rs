@@ -42,7 +42,7 @@ pub(in crate::http) fn slowly(
     call: &Call<'_>,
     work: impl FnOnce(&Arc<App>, &Admitted) -> Result<Step> + Send + 'static,
 ) -> Result<Step> {
-    let (app, admitted) = (Arc::clone(call.app), call.admitted()?.into_owned());
+    let (app, admitted) = (Arc::clone(call.app), call.admitted()?.clone());
     Ok(Step::Blocking(Box::new(move || work(&app, &admitted))))
 }
 

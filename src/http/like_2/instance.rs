@@ -21,7 +21,7 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
     let clusters = call.params.optional("clusters", "");
     let list = lists::since_2x(
         call.app,
-        (&*call.admitted()?, || call.asker()),
+        (call.admitted()?, || call.asker()),
         &service.key(),
         ListForm::V2,
         healthy_only,

@@ -124,7 +124,7 @@ pub(crate) fn patch(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Step> {
     let request = Request { dialect, ..addressed(call)? };
     // As in Nacos, an unknown instance is reported before an unreadable value.
-    instances::require(call.app, &*call.admitted()?, &request)?;
+    instances::require(call.app, call.admitted()?, &request)?;
     let named = Patch {
         metadata: call.params.given("metadata").map(texts::parse).transpose()?,
         weight: call.decimal("weight")?,
@@ -230,7 +230,7 @@ pub(in crate::http) fn beat_known(
     answer: impl FnOnce(&Heard) -> Reply,
 ) -> Result<Option<Step>> {
     let service = (named.namespace, &*named.name);
-    let heard = instances::beats::beat(call.app, &*call.admitted()?, service, place, call.search(), values);
+    let heard = instances::beats::beat(call.app, call.admitted()?, service, place, call.search(), values);
     let Some(heard) = heard else { return Ok(None) };
     let answer = Step::Answer(answer(&heard));
     let commands = heard.commands;

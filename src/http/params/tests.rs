@@ -11,7 +11,7 @@ fn query(text: &str) -> Params<'_> {
 
 fn read<'a>(method: &str, query: &'a str, content_type: &str, body: &'a [u8]) -> Params<'a> {
     let method = Method::from_bytes(method.as_bytes()).unwrap();
-    Params::read(&method, Some(query), Some(&HeaderValue::from_str(content_type).unwrap()), body).unwrap()
+    Params::read(|| "", &method, Some(query), Some(&HeaderValue::from_str(content_type).unwrap()), body).unwrap()
 }
 
 fn pairs<'s>(params: &'s Params<'_>) -> Vec<(&'s str, &'s str)> {
@@ -83,7 +83,7 @@ fn where_parameters_come_from() {
         let params = read(method, "a=1", content_type, body);
         assert_eq!((params.get("a"), params.get("b")), (Some("1"), expected), "{method} {content_type}");
     }
-    assert_eq!(Params::read(&Method::POST, None, None, form).unwrap().get("b"), None);
+    assert_eq!(Params::read(|| "", &Method::POST, None, None, form).unwrap().get("b"), None);
     assert_eq!(read("DELETE", "", FORM, b"").get("b"), None);
 }
 
@@ -176,8 +176,7 @@ fn a_short_text_is_read_as_it_was_written() {
 fn the_node_client_may_use_any_letters() {
     let label = HeaderValue::from_str(&format!("{FORM}; charset=GBK")).unwrap();
     let body = "a=București Հայաստան".as_bytes();
-    let params =
-        Params::read_from(|| "node-urllib/2.44.1 Node.js/20", &Method::POST, None, Some(&label), body).unwrap();
+    let params = Params::read(|| "node-urllib/2.44.1 Node.js/20", &Method::POST, None, Some(&label), body).unwrap();
     assert_eq!(params.get("a"), Some("București Հայաստան"));
 }
 
@@ -228,7 +227,7 @@ fn multipart_bodies() {
     let cut = body.split_at(body.len() - 12).0;
     for (content_type, body) in [(multi, cut), ("multipart/form-data", &body), (multi, "nothing of the kind")] {
         let content_type = HeaderValue::from_str(content_type).unwrap();
-        let fault = Params::read(&Method::POST, None, Some(&content_type), body.as_bytes()).unwrap_err();
+        let fault = Params::read(|| "", &Method::POST, None, Some(&content_type), body.as_bytes()).unwrap_err();
         assert!(matches!(fault, Error::Input(_)), "{fault}");
     }
     let many = [part("name=\"a\"", "1").repeat(MAX_PARAMS + 5), "--XX--\r\n".to_owned()].concat();
@@ -282,7 +281,7 @@ proptest::proptest! {
             "multipart/form-data; boundary=", "application/x-www-form-urlencoded;charset=UTF-16",
         ];
         let content_type = HeaderValue::from_static(types[kind]);
-        if let Ok(params) = Params::read(&Method::POST, Some(&query), Some(&content_type), &body) {
+        if let Ok(params) = Params::read(|| "", &Method::POST, Some(&query), Some(&content_type), &body) {
             for (name, _) in params.iter() {
                 proptest::prop_assert!(params.get(name).is_some());
             }
@@ -292,7 +291,7 @@ proptest::proptest! {
     #[test]
     fn multipart_never_panics(body in "(--a|\r\n|Content-Disposition: form-data|; name=|\"|--|x){0,30}") {
         let content_type = HeaderValue::from_static("multipart/form-data; boundary=a");
-        let _ = Params::read(&Method::POST, None, Some(&content_type), body.as_bytes());
+        let _ = Params::read(|| "", &Method::POST, None, Some(&content_type), body.as_bytes());
     }
 
     #[test]

@@ -140,7 +140,7 @@ pub(in crate::http) fn with_survey(
     asks_peers: bool,
     answer: impl FnOnce(&mut Survey) -> Reply + Send + 'static,
 ) -> Result<Step> {
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Wait(Box::pin(async move {
         let replies = if asks_peers {
             survey::ask(&app, &admitted, question).await

@@ -81,8 +81,7 @@ pub(in crate::http) fn list_of(call: &Call<'_>, form: ListForm) -> Result<Step> 
     let healthy_only = call.word("healthyOnly").unwrap_or(false);
     let clusters = call.params.optional("clusterName", "");
     let service = call.service()?.key();
-    let list =
-        lists::since_2x(call.app, (&*call.admitted()?, || call.asker()), &service, form, healthy_only, clusters)?;
+    let list = lists::since_2x(call.app, (call.admitted()?, || call.asker()), &service, form, healthy_only, clusters)?;
     Ok(Step::Answer(list.with_text(|pieces| Reply::success_of(&pieces))))
 }
 

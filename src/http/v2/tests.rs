@@ -166,7 +166,7 @@ async fn a_wide_name_waits_until_every_member_keeps_it() {
     world.app.registry.unlisted().keep();
     let report = |address, extend| world.app.members.note_report(address, extend, 0);
     let create = async || {
-        let admitted = world.with_call("", |call| call.admitted().unwrap().into_owned());
+        let admitted = world.with_call("", |call| call.admitted().unwrap().clone());
         let key = ServiceKey::new("public", "G@@a/b");
         crate::api::services::create(&world.app, &admitted, key, Default::default()).await
     };

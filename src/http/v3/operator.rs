@@ -64,7 +64,7 @@ pub(in crate::http) fn id_generators(_: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn raft(call: &Call<'_>) -> Result<Step> {
     let Some(command) = field(call, "command")? else { return Ok(missing_parameter("command")) };
     ops::check_snapshot(call, field(call, "groupId")?.as_deref(), &command)?;
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Wait(Box::pin(async move { make_snapshot(&app, &admitted).await.and_then(|()| answer(b"null")) })))
 }
 

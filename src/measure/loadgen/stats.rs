@@ -175,19 +175,6 @@ impl<K: Copy + Ord> LoadStatsOf<K> {
         self.span = Some((first.min(start), last.max(end)));
     }
 
-    /// Adds the results from another thread of the same load test.
-    pub(crate) fn merge(&mut self, other: &Self) {
-        for (kind, stats) in &other.requests {
-            self.requests.entry(*kind).or_default().merge(stats);
-        }
-        other.faults.iter().for_each(|fault| self.merge_fault(fault));
-        self.send_delays.merge(&other.send_delays);
-        self.forgotten += other.forgotten;
-        if let Some((first, last)) = other.span {
-            self.extend_span(first, last);
-        }
-    }
-
     /// Returns the results of all types of requests together.
     pub fn total(&self) -> RequestStats {
         let mut total = RequestStats::default();
@@ -281,15 +268,14 @@ mod tests {
     }
 
     #[test]
-    fn results_of_threads_add_up_and_faults_stay_few() {
-        let (mut one, mut other) = (LoadStats::default(), LoadStats::default());
+    fn results_add_up_and_faults_stay_few() {
+        let mut one = LoadStats::default();
         one.add_good(RequestKind::List, MS, 10);
         one.add_fault(RequestKind::List, "status 500", Some(MS * 9), b"\x1b[31mred\nline");
-        other.add_good(RequestKind::Register, MS * 3, 2);
-        other.add_fault(RequestKind::List, "status 500", None, b"later");
+        one.add_good(RequestKind::Register, MS * 3, 2);
+        one.add_fault(RequestKind::List, "status 500", None, b"later");
         one.extend_span(MS * 5, MS * 6);
-        other.extend_span(MS, MS * 2);
-        one.merge(&other);
+        one.extend_span(MS, MS * 2);
         let total = one.total();
         assert_eq!((total.good, total.body_bytes), (2, 12));
         assert!((total.latencies.summary().max_ms - 9.0).abs() < 0.1);

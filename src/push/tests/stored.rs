@@ -2,6 +2,7 @@
 //! back.
 
 use super::*;
+use crate::push::costs::Periods;
 
 fn stored(name: &str, port: u16, clusters: &str) -> (SubscriptionKey, Arc<Subscription>) {
     let NewSubscription { service, key, source, app, grouped_names } = query(name, port, clusters);
@@ -147,12 +148,12 @@ fn costs_are_those_of_the_last_period_and_counters_those_of_today() {
     for (port, at_ms) in [(1, 10), (2, 20)] {
         assert!(world.0.acknowledged(SocketAddr::from(([127, 0, 0, 1], port)), number, at_ms));
     }
-    assert_eq!(world.0.costs(), Costs::default(), "the period is not over");
+    assert_eq!(world.0.periods.closed(&Periods::default()), Costs::default(), "the period is not over");
     world.0.tick(29_999, today);
     world.0.tick(30_000, today);
-    assert_eq!(world.0.costs(), Costs { max_ms: Some(20), avg_ms: Some(15.0) });
+    assert_eq!(world.0.periods.closed(&Periods::default()), Costs { max_ms: Some(20), avg_ms: Some(15.0) });
     world.0.tick(45_000, today);
-    assert_eq!((world.0.costs(), world.counts()), (Costs::default(), (3, 0, 1)));
+    assert_eq!((world.0.periods.closed(&Periods::default()), world.counts()), (Costs::default(), (3, 0, 1)));
     world.0.tick(60_000, tomorrow);
     assert_eq!(world.counts(), (0, 0, 0));
     assert_eq!(world.late(ACK_MS), [(3, number)], "it is retried as ever");

@@ -13,7 +13,6 @@ use crate::error::{Error, Result};
 use crate::os::files::open_folder;
 use crate::os::names;
 use crate::os::sync::{sync_file, sync_folder};
-use crate::store::targets;
 
 /// The content of the file `CURRENT`. It names the folder with which the log begins, such as `store-000058`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +99,7 @@ impl DataDir {
         let dir = open_folder(&self.dir)?;
         self.rename(&new, CURRENT)?;
         if let Err(error) = sync_file(&dir) {
-            tracing::warn!(target: targets::DATADIR, "{} can't be synced: {error}", self.dir.display());
+            tracing::warn!("{} can't be synced: {error}", self.dir.display());
         }
         Ok(())
     }

@@ -24,7 +24,7 @@ use crate::os::files::AtOffset;
 use crate::store::budget::DiskBudget;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{DRAFT, SNAPSHOT};
-use crate::store::{StoreError, codec, targets};
+use crate::store::{StoreError, codec};
 pub(crate) use draft::Draft;
 
 /// Version of the format of the snapshot file.
@@ -86,11 +86,7 @@ impl SnapshotStore {
         match File::open(&path).and_then(Body::of).and_then(|file| file.verify().and_then(|()| file.split_file())) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) if error.kind() == ErrorKind::InvalidData => {
-                tracing::error!(
-                    target: targets::SNAPSHOT,
-                    "{} is damaged, or from another version; it is not used",
-                    path.display()
-                );
+                tracing::error!("{} is damaged, or from another version; it is not used", path.display());
                 Ok(None)
             }
             opened => opened.map(Some),

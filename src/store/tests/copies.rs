@@ -5,6 +5,7 @@ use fastrand::Rng;
 use super::compaction::{compact, conclude};
 use super::*;
 use crate::model::fixtures::user_row;
+use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{RAFT_LOG, TOKEN_KEY};
 use crate::store::datadir::tail::{Checkpoint, Tail};
@@ -53,7 +54,7 @@ impl Life {
     fn restore(&mut self) {
         let (dir, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
         tools::export_rows(self.content.values().cloned().collect(), file.path()).unwrap();
-        tools::import(&job(dir.path()), Some(file.path()), false).unwrap();
+        tools::import(&job(dir.path()), Some(file.path()), false, MAX_DOWNTIME_MS).unwrap();
         self.start_on(dir);
     }
 
@@ -272,6 +273,6 @@ fn a_damaged_token_key_reaches_no_restored_folder() {
     let trailer =
         format!("{{\"nacre\":\"end\",\"rows\":0,\"crc32\":\"{:08x}\"}}\n", crc32fast::hash(header.as_bytes()));
     fs::write(file.path(), [header, &trailer].concat()).unwrap();
-    let imported = tools::import(&job(to.path()), Some(file.path()), false).unwrap().to_string();
+    let imported = tools::import(&job(to.path()), Some(file.path()), false, MAX_DOWNTIME_MS).unwrap().to_string();
     assert!(imported.contains("the key in the backup is damaged") && !to.path().join(TOKEN_KEY).exists(), "{imported}");
 }

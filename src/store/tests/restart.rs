@@ -1,6 +1,5 @@
 //! Tests of starts without damage. In every durability mode, the stored rows must be restored.
 
-use std::str::FromStr;
 use std::sync::Mutex;
 
 use proptest::prelude::*;

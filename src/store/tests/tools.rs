@@ -3,6 +3,7 @@
 use super::damage::{build, harm};
 use super::*;
 use crate::model::fixtures::{role_row, user_row};
+use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::store::tools;
 
 pub(super) fn filled(dir: &Path, rows: &[Row]) -> Content {
@@ -162,7 +163,7 @@ fn what_is_exported_comes_back_the_same() {
     assert!(bytes_in(from.path()) == before);
     assert_eq!(text.lines().count(), content.len() + 2);
     let data = to.path().join("data");
-    let imported = tools::import(&job(&data), Some(&file), false).unwrap();
+    let imported = tools::import(&job(&data), Some(&file), false, MAX_DOWNTIME_MS).unwrap();
     assert!(imported.to_string().starts_with("imported 65 rows"), "{imported}");
     assert!(!imported.to_string().contains("names of namespaces"), "an export has them: {imported}");
     let opened = open(&data);
@@ -173,7 +174,7 @@ fn what_is_exported_comes_back_the_same() {
     // The first line contains the time of the export, so compare only the lines with rows.
     let again = exported(&data, &file);
     assert_eq!(again.lines().skip(1).take(65).collect::<Vec<_>>(), text.lines().skip(1).take(65).collect::<Vec<_>>());
-    assert!(tools::import(&job(&data), Some(&file), false).unwrap_err().message().contains("--merge"));
+    assert!(tools::import(&job(&data), Some(&file), false, MAX_DOWNTIME_MS).unwrap_err().message().contains("--merge"));
 }
 
 /// Older exports have the field `changedMs` instead of `version`, or neither of them.
@@ -200,7 +201,7 @@ fn an_export_of_an_older_version_comes_in() {
     let end = format!("{{\"nacre\":\"end\",\"rows\":{rows},\"crc32\":\"{:08x}\"}}\n", crc32fast::hash(text.as_bytes()));
     fs::write(&file, text + &end).unwrap();
     let data = to.path().join("data");
-    tools::import(&job(&data), Some(&file), false).unwrap();
+    tools::import(&job(&data), Some(&file), false, MAX_DOWNTIME_MS).unwrap();
     let mut content = Content::new();
     Store::open(Options::new(&data), NOW_MS, &mut |rows| apply(&mut content, &rows), &|_| {}).unwrap();
     assert_eq!(content, content_of(&all_forms()));
@@ -215,7 +216,7 @@ fn a_stored_weight_that_is_no_number_does_not_spoil_a_backup() {
     filled(from.path(), &[instance("s", 1, f64::NAN)]);
     let file = from.path().join("file");
     exported(from.path(), &file);
-    tools::import(&job(to.path()), Some(&file), false).unwrap();
+    tools::import(&job(to.path()), Some(&file), false, MAX_DOWNTIME_MS).unwrap();
     assert!(exported(to.path(), &file).contains("\"weight\":0.0,"));
 }
 
@@ -224,7 +225,7 @@ fn merged(own: &[Row], backup: &[Row]) -> (TempDir, String) {
     let [to, from] = [own, backup].map(folder_with);
     let file = from.path().join("backup.jsonl");
     exported(from.path(), &file);
-    let said = tools::import(&job(to.path()), Some(&file), true).unwrap().to_string();
+    let said = tools::import(&job(to.path()), Some(&file), true, MAX_DOWNTIME_MS).unwrap().to_string();
     (to, said)
 }
 
@@ -298,7 +299,7 @@ fn an_import_is_all_or_nothing() {
         let to = tempfile::tempdir().unwrap();
         fs::write(&file, saved).unwrap();
         assert!(tools::verify(&job(&file)).unwrap().to_string().ends_with("file: sound, 3 rows\n"));
-        tools::import(&job(to.path()), Some(&file), false).unwrap();
+        tools::import(&job(to.path()), Some(&file), false, MAX_DOWNTIME_MS).unwrap();
         assert_eq!(
             exported(to.path(), &to.path().join("file")).lines().skip(1).take(3).collect::<Vec<_>>(),
             lines[1..4]
@@ -307,16 +308,16 @@ fn an_import_is_all_or_nothing() {
     for (text, said) in cases {
         let to = tempfile::tempdir().unwrap();
         fs::write(&file, text).unwrap();
-        let error = tools::import(&job(to.path()), Some(&file), false).unwrap_err();
+        let error = tools::import(&job(to.path()), Some(&file), false, MAX_DOWNTIME_MS).unwrap_err();
         assert!(matches!(error, Error::Input(_)) && error.message().starts_with(said), "{said}: {error}");
         let verdict = tools::verify(&job(&file)).unwrap();
         assert!(!verdict.is_sound() && verdict.to_string().contains(said), "{said}: {verdict}");
         let kept = filled(&to.path().join("other"), &[instance("t", 1, 1.0)]);
-        assert!(tools::import(&job(&to.path().join("other")), Some(&file), true).is_err());
+        assert!(tools::import(&job(&to.path().join("other")), Some(&file), true, MAX_DOWNTIME_MS).is_err());
         assert_eq!(reopen(&to.path().join("other")), (kept, None), "{said}");
         // The failed import has created some files in the data folder. They must not prevent another import.
         fs::write(&file, &good).unwrap();
-        tools::import(&job(to.path()), Some(&file), false).unwrap();
+        tools::import(&job(to.path()), Some(&file), false, MAX_DOWNTIME_MS).unwrap();
         assert_eq!(open(to.path()).content.len(), 3);
     }
 }
@@ -333,7 +334,7 @@ fn an_interrupted_import_leaves_all_rows_or_none() {
         let before = if old.is_empty() { Content::new() } else { filled(to.path(), &old) };
         let after = content_of(&[old, rows.clone()].concat());
         let watched = Job { dir: to.path().to_owned(), progress: &|_, _, _| images.lock().push(image(to.path())) };
-        tools::import(&watched, Some(&file), true).unwrap();
+        tools::import(&watched, Some(&file), true, MAX_DOWNTIME_MS).unwrap();
         assert!(json(&tools::inspect(&job(to.path())).unwrap())["sequence"].as_u64() > Some(20), "batches are small");
         let images = images.into_inner();
         assert_eq!(images.len(), 4);
@@ -346,12 +347,12 @@ fn an_interrupted_import_leaves_all_rows_or_none() {
             assert!(started.path().join("import.unfinished").exists());
             assert_eq!(reopen(started.path()), (before.clone(), None));
             assert!(!started.path().join("import.unfinished").exists());
-            tools::import(&job(killed.path()), Some(&file), !before.is_empty()).unwrap();
+            tools::import(&job(killed.path()), Some(&file), !before.is_empty(), MAX_DOWNTIME_MS).unwrap();
             assert!(open(killed.path()).content == after);
         }
     }
     fs::write(&file, &fs::read(&file).unwrap()[..200_000]).unwrap();
-    tools::import(&job(&from.path().join("data")), Some(&file), false).unwrap_err();
+    tools::import(&job(&from.path().join("data")), Some(&file), false, MAX_DOWNTIME_MS).unwrap_err();
     assert_eq!(names_in(from.path()), ["file"]);
 }
 
@@ -396,7 +397,7 @@ fn nothing_writes_to_data_in_use_or_reads_where_there_is_none() {
             tools::verify(&job).map(drop),
             tools::export(&job, Some(&none.join("x")), true).map(drop),
             tools::compact(&job).map(drop),
-            tools::import(&job, Some(Path::new("missing")), true).map(drop),
+            tools::import(&job, Some(Path::new("missing")), true, MAX_DOWNTIME_MS).map(drop),
         ]
     };
     for result in &all(&none)[..4] {
@@ -491,7 +492,7 @@ fn persistent_data_of_a_real_server_come_in() {
     ]);
     for below in ["", "data/naming", "data/naming/data"] {
         let dir = tempfile::tempdir().unwrap();
-        let imported = tools::import(&job(dir.path()), Some(&home.path().join(below)), false).unwrap();
+        let imported = tools::import(&job(dir.path()), Some(&home.path().join(below)), false, MAX_DOWNTIME_MS).unwrap();
         let answer = imported.to_string();
         assert!(answer.contains("names of namespaces are not in that folder") && answer.contains("ids"), "{answer}");
         assert_eq!(reopen(dir.path()), (expected.clone(), None), "{below}");
@@ -517,11 +518,11 @@ fn a_wrong_record_of_a_real_server_is_named_and_nothing_comes_in() {
     ] {
         let (home, dir) = (nacos_home(), tempfile::tempdir().unwrap());
         fs::write(home.path().join("data/naming/data").join(file), text).unwrap();
-        let error = tools::import(&job(dir.path()), Some(home.path()), false).unwrap_err();
+        let error = tools::import(&job(dir.path()), Some(home.path()), false, MAX_DOWNTIME_MS).unwrap_err();
         assert!(error.message().replace('\\', "/").contains(file) && error.message().contains(said), "{error}");
         assert!(open(dir.path()).content.is_empty());
     }
     let dir = tempfile::tempdir().unwrap();
-    let error = tools::import(&job(&dir.path().join("data")), Some(dir.path()), false).unwrap_err();
+    let error = tools::import(&job(&dir.path().join("data")), Some(dir.path()), false, MAX_DOWNTIME_MS).unwrap_err();
     assert!(error.message().starts_with("there is no record of Nacos below"), "{error}");
 }

@@ -47,18 +47,14 @@ pub struct Imported {
 /// export that is over five minutes older than the store.
 ///
 /// Every row is checked. Either all of them are imported or none, also if the process is killed.
+/// `max_downtime_ms` is the node's `nacre.restore.max-downtime-ms`.
 ///
 /// # Errors
 /// - [`Error::Setup`] when a node is running on the folder, or when it isn't empty and `merge` is not set.
 ///   Also when the import would change the agreed data of a member.
 /// - [`Error::Input`] when `from` contains an invalid row. The text names the line or file.
 /// - [`Error::Storage`] when the existing store is damaged or the disk is full.
-pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool) -> Result<Imported> {
-    import_within(job, from, merge, MAX_DOWNTIME_MS)
-}
-
-/// Like [`import`], for a node with this `nacre.restore.max-downtime-ms`.
-pub(crate) fn import_within(job: &Job<'_>, from: Option<&Path>, merge: bool, max_downtime_ms: u64) -> Result<Imported> {
+pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool, max_downtime_ms: u64) -> Result<Imported> {
     let imported = if format1::is_in(&job.dir) {
         // Opening such a folder converts it. That waits until the input is checked, so that a refusal changes nothing.
         let old = reading::read(job)?;

@@ -8,8 +8,8 @@
 
 use super::sled::Engine;
 use super::{Wal, record};
+use crate::store::StoreError;
 use crate::store::datadir::layout;
-use crate::store::{StoreError, targets};
 
 impl Wal {
     /// Adds all `batches` or none to sled's buffer. A kill loses them until they are [flushed](Self::flush).
@@ -118,11 +118,7 @@ impl Wal {
             && self.has_folder()
             && let Err(error) = self.fence.remove(self.first)
         {
-            tracing::warn!(
-                target: targets::WAL,
-                "{} is unused but can't be removed: {error}",
-                layout::generation(self.first)
-            );
+            tracing::warn!("{} is unused but can't be removed: {error}", layout::generation(self.first));
         }
     }
 }

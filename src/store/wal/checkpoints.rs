@@ -3,7 +3,7 @@
 use super::Wal;
 use crate::os::liveness::LivenessMark;
 use crate::store::datadir::tail::Checkpoint;
-use crate::store::{Ending, StoreError, targets};
+use crate::store::{Ending, StoreError};
 
 /// Two readings of the same lead of the cluster's clock differ by up to this many ms.
 const LEAD_JITTER_MS: u64 = 10;
@@ -104,7 +104,7 @@ impl Wal {
         let Some(tail) = &self.tail else { return };
         match tail.sync() {
             Ok(()) => self.synced_tail = self.checkpoint.batch,
-            Err(error) => tracing::warn!(target: targets::CHECKPOINTS, "the tail can't be synced: {error}"),
+            Err(error) => tracing::warn!("the tail can't be synced: {error}"),
         }
     }
 
@@ -113,7 +113,7 @@ impl Wal {
             && let Err(error) = tail.write(&self.checkpoint)
         {
             // At worst, the next start doesn't notice a missing end of the log. That is better than refusing writes now.
-            tracing::warn!(target: targets::CHECKPOINTS, "the tail can't be written: {error}");
+            tracing::warn!("the tail can't be written: {error}");
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::store::budget::estimate::{Estimate, OtherRows};
 use crate::store::budget::{Bound, CopyTurn, Live, Survey, strain};
 use crate::store::{
     CHECK_INTERVAL_MS, COMPACT_FACTOR, COMPACT_MIN_BYTES, COPY_BATCH_BYTES, Disk, Options, RowTotals, Store,
-    StoreError, StoreStats, WriteLevel, codec, has_passed, targets,
+    StoreError, StoreStats, WriteLevel, codec, has_passed,
 };
 
 /// A step copies at least this many bytes. That takes a few milliseconds.
@@ -270,10 +270,7 @@ impl Disk {
 
     /// Ends a compaction whose copy is of no use. The next one begins anew.
     fn give_up(&mut self, error: &StoreError) {
-        tracing::error!(
-            target: targets::COMPACTION,
-            "the compaction has failed, and the older files remain in use: {error}"
-        );
+        tracing::error!("the compaction has failed, and the older files remain in use: {error}");
         self.log.forget_copy();
         self.compactor.interrupt();
         self.compactor.failed_ms = Some(self.wall_now_ms);
@@ -293,6 +290,6 @@ impl Disk {
         self.compactor.checked = Check { after_ms: 0, after_bytes: 0, ..self.compactor.checked };
         self.totals = copy.rows;
         StoreStats::add(&stats.compactions, 1);
-        tracing::info!(target: targets::COMPACTION, rows = copy.rows.rows, file_bytes, "the store has been compacted");
+        tracing::info!(rows = copy.rows.rows, file_bytes, "the store has been compacted");
     }
 }

@@ -13,7 +13,7 @@ use crate::model::format::Level;
 use crate::store::datadir::layout::{DB_FILE, IMPORT};
 use crate::store::datadir::tail::GenerationList;
 use crate::store::datadir::{DataDir, Source};
-use crate::store::{COPY_BATCH_BYTES, StoreError, codec, targets};
+use crate::store::{COPY_BATCH_BYTES, StoreError, codec};
 
 /// Rows that are no part of the log yet. Dropping the draft removes them.
 pub(in crate::store) struct Draft {
@@ -43,15 +43,11 @@ impl Drop for Place {
 pub(super) fn remove_abandoned(folder: &DataDir) {
     match folder.remove_folder(IMPORT) {
         Ok(()) => {
-            tracing::warn!(
-                target: targets::DRAFT,
-                "an import into the data folder was interrupted, so none of its rows is there"
-            )
+            tracing::warn!("an import into the data folder was interrupted, so none of its rows is there")
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => {
             tracing::warn!(
-                target: targets::DRAFT,
                 %error,
                 "an import was interrupted, and its folder {IMPORT} can't be removed"
             )

@@ -12,7 +12,7 @@ use std::collections::HashSet;
 
 use crate::error::Result;
 use crate::model::Row;
-use crate::store::{codec, targets};
+use crate::store::codec;
 
 /// Outdated rows are only dropped when more than this many are pending.
 const MIN_REPLACED_ROWS: usize = 10_000;
@@ -104,7 +104,7 @@ impl Pending {
         let mut rows = Vec::new();
         if let Err(error) = codec::read(&self.bytes, &mut rows) {
             // This process encoded the rows itself, so an error here is a bug in nacre.
-            return tracing::error!(target: targets::PENDING, "pending rows can't be read: {error}");
+            return tracing::error!("pending rows can't be read: {error}");
         }
         let mut seen = HashSet::new();
         rows.reverse();

@@ -8,8 +8,8 @@ use std::io::ErrorKind::NotFound;
 use std::path::PathBuf;
 
 use super::{Generations, Wal, last_checkpoint};
+use crate::store::StoreError;
 use crate::store::datadir::{Current, fence, layout};
-use crate::store::{StoreError, targets};
 
 impl Wal {
     /// Fails when somebody has removed or replaced a file of the log, or added those of another store.
@@ -63,7 +63,6 @@ impl Wal {
             for own in leftovers {
                 let moved_aside = self.fence.move_leftover_aside(own, self.checkpoint.alive_ms);
                 tracing::warn!(
-                    target: targets::WAL,
                     ?moved_aside,
                     "this node's own {} makes way for the other store",
                     layout::generation(own)

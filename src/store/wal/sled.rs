@@ -42,9 +42,9 @@ use crate::os::files::{self, is_same_file};
 use crate::os::rights::WithMode;
 use crate::os::sync::{sync_content, sync_file, sync_folder};
 use crate::os::{locks, names};
+use crate::store::StoreError;
 use crate::store::datadir::explained;
 use crate::store::datadir::layout::DB_FILE;
-use crate::store::{StoreError, targets};
 use naps::Naps;
 use preallocation::Preallocation;
 use syncer::Syncer;
@@ -118,7 +118,7 @@ impl Engine {
         let second = files::open_to_sync(&path).map_err(unable)?;
         let syncer = Syncer::start(SYNC_PAUSE, move || {
             if let Err(error) = sync_file(&second) {
-                tracing::error!(target: targets::SLED, %error, "a sync in the background has failed");
+                tracing::error!(%error, "a sync in the background has failed");
             }
         });
         Ok(Self {
@@ -208,7 +208,7 @@ impl Engine {
     /// each synced write, with the number of its `rows`.
     pub(in crate::store) fn prepare_for_more(&mut self, rows: u64) {
         if let Err(error) = self.preallocation.extend(&self.file, &self.path, rows) {
-            tracing::debug!(target: targets::SLED, %error, "the file of the store can't grow ahead of its records");
+            tracing::debug!(%error, "the file of the store can't grow ahead of its records");
         }
     }
 
@@ -226,7 +226,7 @@ impl Drop for Engine {
         let close = move || {
             syncer.stop();
             if let Err(panic) = catch_panic(|| drop(db)) {
-                tracing::warn!(target: targets::SLED, "closing {name} panicked: {panic}");
+                tracing::warn!("closing {name} panicked: {panic}");
             }
         };
         // Close the database on a thread of its own, because sled may block for ever. It does no harm if closing fails,
@@ -354,12 +354,7 @@ fn install_panic_hook() {
             let thread = thread::current();
             let name = thread.name().unwrap_or_default();
             if name.starts_with(BACKGROUND_THREADS) {
-                tracing::error!(
-                    target: targets::SLED,
-                    thread = name,
-                    "a thread of the store's engine panicked: {}",
-                    message(info.payload())
-                );
+                tracing::error!(thread = name, "a thread of the store's engine panicked: {}", message(info.payload()));
                 return;
             }
             before(info);

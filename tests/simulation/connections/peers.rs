@@ -248,7 +248,7 @@ impl World {
                 holder = Holder::Found;
                 if matches!(question.purpose, Purpose::Farewell(..) | Purpose::Keeper(Intent::Leave(_))) {
                     let stamp = self.stamp(peer);
-                    self.nodes[peer].keeper.note_leave_as_of(std::slice::from_ref(key), Some(stamp), self.now_ms);
+                    self.nodes[peer].keeper.note_leave(std::slice::from_ref(key), Some(stamp), self.now_ms);
                 }
             }
         }

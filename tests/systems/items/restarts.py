@@ -147,7 +147,7 @@ def kills_lose_nothing(place):
 
 
 def orderly_stops_lose_nothing(place):
-    stops = survive(place, Node.stop).log.read_text().count("nacre::node: stopped")
+    stops = survive(place, Node.stop).log.read_text().count("nacre::cli::serve: stopped")
     that(stops == ROUNDS + 1, f"the node has logged {stops} orderly stops")
 
 

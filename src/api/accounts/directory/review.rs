@@ -25,8 +25,6 @@ use crate::outside::{Cause, Failure, records};
 const REVIEW: Duration = Duration::from_mins(10);
 /// The time between two rechecks, and between two reviews during an outage.
 const RETRY: Duration = Duration::from_secs(10);
-/// The lines of the review share their log target with those of logins.
-const TARGET: &str = "nacre::api::accounts::directory";
 
 /// The users who get rechecks, and until when. A time in the past still gives one recheck.
 pub(super) type Rechecks = Mutex<HashMap<Arc<str>, Instant>>;
@@ -85,7 +83,7 @@ async fn review(app: &App, directory: &Directory, users: Vec<Arc<str>>) -> Optio
         let changing = || settings.outsider(&user).filter(|record| update(record.clone()) != *record);
         // A member that is behind might write back a record whose tokens have ended since.
         if changing().is_some() && !current::is_current(app).await {
-            tracing::warn!(target: TARGET, "a change in the directory has no effect yet, for lack of a majority");
+            tracing::warn!("a change in the directory has no effect yet, for lack of a majority");
             return None;
         }
         let Some(before) = changing() else { continue };
@@ -94,7 +92,7 @@ async fn review(app: &App, directory: &Directory, users: Vec<Arc<str>>) -> Optio
         }
         let author = author("LDAP", Ipv4Addr::LOCALHOST.into());
         if let Err(error) = outsiders::store(app, &author, || user.to_string(), "", update).await {
-            tracing::warn!(target: TARGET, %error, "a change in the directory has no effect yet");
+            tracing::warn!(%error, "a change in the directory has no effect yet");
             return None;
         }
     }

@@ -58,13 +58,9 @@ impl Keeper {
     }
 
     /// Notes that instances which this node holds were deregistered over another connection.
-    pub(crate) fn note_leave(&mut self, keys: &[InstanceKey], now_ms: u64) {
-        self.note_leave_as_of(keys, None, now_ms);
-    }
-
-    /// Like [`note_leave`](Self::note_leave), and also for the registrations up to `stamp` that have not arrived yet.
-    /// The question of a peer can overtake the registration that it is about.
-    pub fn note_leave_as_of(&mut self, keys: &[InstanceKey], stamp: Option<Stamp>, now_ms: u64) {
+    /// That includes the registrations up to `stamp` that have not arrived yet, because the question of a peer can
+    /// overtake the registration that it is about.
+    pub fn note_leave(&mut self, keys: &[InstanceKey], stamp: Option<Stamp>, now_ms: u64) {
         for key in keys {
             let left = self.registry.fact(key).map(|known| known.version.stamp).max(stamp);
             self.registry.held().set_left(key, true);
@@ -458,7 +454,7 @@ mod tests {
             let mut holders = Holders::new(&[Rhythm::Quick]);
             holders.keeper.registry.unlisted().keep();
             let asked = if is_earlier { Stamp { time_us: 1_000, node: 0 } } else { holders.stamp };
-            holders.keeper.note_leave_as_of(&[holders.key.clone()], Some(asked), holders.now_ms);
+            holders.keeper.note_leave(&[holders.key.clone()], Some(asked), holders.now_ms);
             let mut parts = Parts::of(&holders.keeper.registry.fact(&holders.key).unwrap()).unwrap();
             parts.client.node = 2;
             let register = vec![(holders.key.clone(), parts.into_instance(true))];

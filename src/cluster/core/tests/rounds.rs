@@ -167,7 +167,7 @@ fn all_that_is_overdue_is_forgotten_soon_however_much_that_is() {
             }
         }
     }
-    assert!(node.registry.unlisted().is_empty(), "{}", node.registry.unlisted().len());
+    assert_eq!(node.registry.unlisted().len(), 0);
 }
 
 #[test]

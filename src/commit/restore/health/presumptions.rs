@@ -28,7 +28,6 @@ use crate::store::Store;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::PRESUMED_DEAD;
 
-const TARGET: &str = "nacre::commit::restore::presumptions";
 const CELL_BYTES: usize = 8;
 /// The file has at least this many cells, which fill one block.
 const MIN_CELLS: usize = 512;
@@ -89,7 +88,6 @@ impl HealthNotes {
             }
             Some(Err(error)) => {
                 tracing::warn!(
-                    target: TARGET,
                     %error,
                     "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout"
                 )
@@ -134,7 +132,6 @@ impl HealthNotes {
             store.vouch_for_note(false);
             let removed = dir.remove(PRESUMED_DEAD).and_then(|()| dir.sync());
             tracing::warn!(
-                target: TARGET,
                 %error,
                 ?removed,
                 "{PRESUMED_DEAD} can't be updated, so it doesn't count until it is written anew"
@@ -200,10 +197,9 @@ impl HealthNotes {
                 self.capacity = content.len();
                 store.vouch_for_note(used > 0);
             }
-            Err(error) if used == 0 => tracing::debug!(target: TARGET, %error, "{PRESUMED_DEAD} can't grow in advance"),
+            Err(error) if used == 0 => tracing::debug!(%error, "{PRESUMED_DEAD} can't grow in advance"),
             Err(error) => {
                 tracing::warn!(
-                    target: TARGET,
                     %error,
                     "{PRESUMED_DEAD} can't be written, so a restart may list dead instances until their timeout"
                 );

@@ -13,8 +13,6 @@ use crate::model::command::Presumption;
 use crate::registry::{Registry, Service, Slot};
 use crate::store::datadir::layout::UNHEALTHY;
 
-const TARGET: &str = "nacre::commit::restore::unhealthy";
-
 /// The instances that were unhealthy at a stop, by the hashes under which members compare them.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Unhealthy {
@@ -47,7 +45,6 @@ impl HealthNotes {
             && let Err(error) = dir.replace(UNHEALTHY, |file| file.write_all(&serde_json::to_vec(&note)?))
         {
             tracing::warn!(
-                target: TARGET,
                 %error,
                 "{UNHEALTHY} can't be written, so unhealthy instances are healthy at the next start"
             );
@@ -64,7 +61,6 @@ impl HealthNotes {
         });
         if let Some(error) = read.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
             tracing::warn!(
-                target: TARGET,
                 %error,
                 "{UNHEALTHY} can't be read, so unhealthy instances are healthy until their timeout"
             );

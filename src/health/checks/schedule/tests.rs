@@ -203,7 +203,7 @@ fn clusters_without_instances_leave_the_schedule() {
     world.apply(Row::Service(service("b"), None));
     assert!(world.next_run(8_000).is_none());
     assert_eq!((world.schedule.clusters.len(), world.schedule.instances.len()), (0, 0));
-    assert!(world.schedule.wheel.is_empty());
+    assert_eq!(world.schedule.wheel.len(), 0);
     // The first service `b` was removed, so this is a new service with the same name.
     world.put(&key("b", 1), Instance::default());
     assert_eq!(world.next_run(8_000).unwrap().1.len(), 1);

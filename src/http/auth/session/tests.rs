@@ -4,7 +4,6 @@ use super::*;
 use crate::api::accounts::stored_hash;
 use crate::auth::digest;
 use crate::console::routes::ROUTES;
-use crate::http::call::Caller;
 use crate::http::world::{BROWSER, Client, World, options};
 
 const CONSOLE: &str = "Nacre-Console: 1";
@@ -96,8 +95,7 @@ fn with_get<T>(world: &World, path: &str, headers: &[(HeaderName, &str)], look: 
     let headers = headers.iter().map(|(name, value)| (name.clone(), value.parse().unwrap())).collect();
     let route = ROUTES.iter().find(|route| route.method == Method::GET && route.path == path).unwrap();
     world.with_call("", |call| {
-        let (caller, params) = (Caller::User("nacos".into()), Default::default());
-        look(&Call { route, path, headers: &headers, caller, params, ..*call })
+        look(&Call { route, path, headers: &headers, caller: call.caller.clone(), params: Default::default(), ..*call })
     })
 }
 

@@ -41,7 +41,7 @@ pub(crate) fn services(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn matching(call: &Call<'_>) -> Result<Selection> {
     let filter = |name| call.params.raw(name).unwrap_or_default();
     let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
-    let services = select(call.app, &*call.admitted()?, call.namespace(), None);
+    let services = select(call.app, call.admitted()?, call.namespace(), None);
     Ok(if pattern.matches_all() { services } else { services.filter(|service| pattern.matches(&service.key().name)) })
 }
 

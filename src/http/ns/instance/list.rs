@@ -37,7 +37,7 @@ pub(crate) fn list_of(call: &Call<'_>, named: RequestedService<'_>) -> Result<St
         cache_ms: u64::try_from(cache_ms).unwrap_or_default(),
         clusters,
     };
-    let found = lists::wanted(call.app, (&*call.admitted()?, || call.asker()), named.namespace, &named.name);
+    let found = lists::wanted(call.app, (call.admitted()?, || call.asker()), named.namespace, &named.name);
     let Some(service) = found else {
         return Step::json(unknown_service(&named.name, key.clusters, key.cache_ms));
     };
@@ -66,5 +66,5 @@ fn subscribe(call: &Call<'_>, named: &RequestedService<'_>, agent: &Agent, udp_p
         app: call.params.optional("app", ""),
         grouped_names: agent.is_modern_java(),
     };
-    call.admitted().is_ok_and(|admitted| subscribe_udp(call.app, &admitted, named.key(), &request))
+    call.admitted().is_ok_and(|admitted| subscribe_udp(call.app, admitted, named.key(), &request))
 }

@@ -75,7 +75,7 @@ pub(crate) fn subscribers(call: &Call<'_>) -> Result<Step> {
         let found = call.app.push.subscribers(&named.namespace, named.group(), named.plain_name());
         return page_of_subscribers(&named.namespace, &found, page, &[], is_like_2);
     }
-    let (app, admitted) = (call.app.clone(), call.admitted()?.into_owned());
+    let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Wait(Box::pin(async move {
         let replies = survey::ask(&app, &admitted, Question::SubscribersLike(named.clone())).await;
         Ok(Step::Blocking(Box::new(move || {

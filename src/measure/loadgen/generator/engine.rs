@@ -26,6 +26,7 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 pub trait Work: Send + 'static {
     /// The results of each kind of request are counted separately.
     type Kind: Copy + Ord + Send;
+    /// What [`send`](Self::send) needs to know about one request.
     type Request: Send;
 
     /// Chooses the next request. `None` ends the work of this connection.
@@ -39,6 +40,7 @@ pub trait Work: Send + 'static {
 pub struct Calls<I>(Connection, Option<I>);
 
 impl<I> Calls<I> {
+    /// Creates the work that sends `requests` over `connection`.
     pub fn new(connection: Connection, requests: I) -> Self {
         Self(connection, Some(requests))
     }

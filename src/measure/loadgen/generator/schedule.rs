@@ -31,11 +31,14 @@ pub enum Until {
     After(Duration),
 }
 
-/// How long and how fast a load test sends requests. The fields are those of a [`Load`](super::Load).
+/// How long and how fast a load test sends requests.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Pace {
+    /// When the test ends.
     pub until: Until,
+    /// The time at its start that is not measured.
     pub warm_up: Duration,
+    /// Requests per second, or `None` for as many as possible.
     pub rate: Option<f64>,
 }
 
