@@ -20,7 +20,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::journal::Journal;
 use crate::model::ServiceKey;
 use crate::push::Push;
@@ -47,7 +46,7 @@ pub(crate) trait Node: Send + Sync + 'static {
     fn rules(&self) -> &JournalSettings;
     fn registry(&self) -> &Registry;
     fn push(&self) -> &Push;
-    fn journal(&self) -> Result<&Journal>;
+    fn journal(&self) -> &Journal;
     /// Reads the clock for heartbeats.
     fn awake_ms(&self) -> u64;
     /// Returns when the node has started, in Unix ms.

@@ -46,7 +46,6 @@ pub(crate) mod room;
 pub(crate) mod selection;
 pub(crate) mod services;
 pub(crate) mod settled;
-pub(crate) mod state;
 pub(crate) mod status;
 pub(crate) mod subscriptions;
 pub(crate) mod survey;
@@ -56,7 +55,7 @@ pub(crate) mod watches;
 
 pub(crate) use admit::Admitted;
 pub(crate) use admit::admit;
-pub(crate) use app::{Actuator, App, Collect, SwitchLookup};
+pub(crate) use app::{App, AppParts, SLOW_ANSWERS_WAITING, SwitchLookup};
 
 use crate::cluster::Quorum;
 use crate::error::Result;

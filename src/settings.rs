@@ -31,7 +31,6 @@ mod members;
 mod metrics;
 mod names;
 pub(crate) mod outside;
-mod parsed;
 mod predecessor;
 mod properties;
 #[cfg(test)]
@@ -53,11 +52,13 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use auth::GuardSettings;
 pub(crate) use auth::{AuthSettings, Secret, TOKEN_KEY};
+use backup::BackupSettings;
 pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
 pub(crate) use diff::{Diff, diff};
 pub use flags::Flags;
-use groups::{ApiSettings, CheckSettings, ServerProperties, WaitSettings};
+use groups::{ApiSettings, CheckSettings, ProxySettings, ServerProperties, WaitSettings};
 pub(crate) use groups::{
     CommitLimits, GrpcPort, HttpLimits, NamingSettings, RaftSettings, RestoreSettings, StoreSettings,
 };
@@ -70,7 +71,7 @@ pub(crate) use log::{LogFileSettings, LogFormat, LogLimits, LogSettings};
 pub(crate) use members::Member;
 pub(crate) use members::{parse as parse_members, read_file as read_members};
 pub(crate) use metrics::MetricsSettings;
-pub(crate) use parsed::{AddedSettings, Parsed};
+use outside::OutsideSettings;
 pub use properties::read_password;
 use sources::Sources;
 pub(crate) use sources::{Setting, Source};
@@ -119,6 +120,10 @@ pub struct Config {
     pub(crate) raft: RaftSettings,
     /// How clients and other nodes of the cluster prove who they are.
     pub auth: AuthSettings,
+    /// Which parts need a login even if applications don't.
+    pub(crate) guards: GuardSettings,
+    /// The directory and the identity provider that may vouch for a user.
+    pub(crate) outside: OutsideSettings,
     /// How the store on disk is written.
     pub(crate) store: StoreSettings,
     /// How the node restores its data when it starts again.
@@ -127,6 +132,16 @@ pub struct Config {
     pub(crate) http: HttpLimits,
     /// Whether clients can or must encrypt their connections.
     pub tls: TlsSettings,
+    pub(crate) member_tls: MemberTlsSettings,
+    pub(crate) proxies: ProxySettings,
+    pub(crate) api: ApiSettings,
+    pub(crate) checks: CheckSettings,
+    pub(crate) waits: WaitSettings,
+    pub(crate) configurations: ConfigurationSettings,
+    pub(crate) journal: JournalSettings,
+    /// Where notifications go. The address of a webhook is often its password too.
+    pub(crate) notify: Secret<NotifySettings>,
+    pub(crate) backup: BackupSettings,
     /// Networks to which a client may direct its pushes (messages about changed services). A client can name the
     /// address for its pushes in the parameter `clientIP`. The node only uses this address if it is in one of these
     /// networks. Otherwise it sends the pushes to the address that the request came from.
@@ -181,26 +196,28 @@ impl Config {
         }
         let metrics = MetricsSettings::read(&mut sources)?;
         metrics.check_bind(&sources, bind, port)?;
-        CheckSettings::read(&mut sources)?;
-        groups::ProxySettings::read(&mut sources)?;
-        WaitSettings::read(&mut sources)?;
-        ConfigurationSettings::read(&mut sources)?;
-        ApiSettings::read(&mut sources)?;
-        JournalSettings::read(&mut sources)?;
-        NotifySettings::read(&mut sources)?;
-        backup::check(&mut sources, &home)?;
+        let checks = CheckSettings::read(&mut sources)?;
+        let proxies = ProxySettings::read(&mut sources)?;
+        let waits = WaitSettings::read(&mut sources)?;
+        let configurations = ConfigurationSettings::read(&mut sources)?;
+        let api = ApiSettings::read(&mut sources)?;
+        let journal = JournalSettings::read(&mut sources)?;
+        let notify = Secret(NotifySettings::read(&mut sources)?);
+        let backup = backup::read(&mut sources, &home)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
-        if standalone && let Some(sign) = cluster::expected_by(&sources) {
-            sources.warnings.push(format!("{sign}, but the node runs alone; NACOS_SERVERS names the members"));
-        }
-        if let Some(mode) = server.function_mode {
-            sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
-        }
+        warn_of_expectations(&mut sources, standalone, server.function_mode);
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
         sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
-        let auth = AuthSettings::read(&mut sources, &data_dir)?;
-        outside::OutsideSettings::read(&mut sources, &home)?;
+        let (auth, guards) = AuthSettings::read(&mut sources, &data_dir)?;
+        let outside = OutsideSettings::read(&mut sources, &home)?;
+        let log = LogSettings::read(&mut sources, &home)?;
+        let cluster = ClusterSettings::read(&mut sources)?;
+        let store = StoreSettings::read(&mut sources)?;
+        let restore = RestoreSettings::read(&mut sources)?;
+        let naming = NamingSettings::read(&mut sources)?;
+        let http = HttpLimits::read(&mut sources)?;
+        let (tls, member_tls) = tls::read(&mut sources, &home)?;
         Ok(Self {
             port,
             grpc_port: server.grpc_port,
@@ -213,14 +230,25 @@ impl Config {
             address_server,
             context_path: server.context_path,
             auth,
+            guards,
+            outside,
             data_dir,
-            log: LogSettings::read(&mut sources, &home)?,
-            cluster: ClusterSettings::read(&mut sources)?,
-            store: StoreSettings::read(&mut sources)?,
-            restore: RestoreSettings::read(&mut sources)?,
-            naming: NamingSettings::read(&mut sources)?,
-            http: HttpLimits::read(&mut sources)?,
-            tls: tls::read(&mut sources, &home)?.0,
+            log,
+            cluster,
+            store,
+            restore,
+            naming,
+            http,
+            tls,
+            member_tls,
+            proxies,
+            api,
+            checks,
+            waits,
+            configurations,
+            journal,
+            notify,
+            backup,
             push_allow_client_ip: server.push_allow_client_ip,
             raft: RaftSettings::read(&mut sources)?,
             commit: CommitLimits::read(&mut sources)?,
@@ -246,9 +274,11 @@ impl Config {
     /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a
     /// restart keep their old values. Afterwards, [`diff()`] only finds these properties.
     ///
-    /// This function changes the fields `settings`, `members`, `named_by` and `tls`. All other fields stay as they are.
+    /// This function changes the fields `settings`, `members`, `named_by`, `tls` and `member_tls`. The running parts get
+    /// all other values from `later` itself.
     pub(crate) fn take_live(&mut self, later: Config) {
         self.tls = later.tls.clone();
+        self.member_tls = later.member_tls.clone();
         let is_live: Vec<bool> = later.settings.iter().map(|new| diff::is_live(new.key, self, &later)).collect();
         for ((setting, new), _) in
             self.settings.iter_mut().zip(later.settings).zip(is_live).filter(|(_, is_live)| *is_live)
@@ -261,6 +291,11 @@ impl Config {
         }
     }
 
+    /// Whether any part of the node needs a login.
+    pub(crate) fn has_logins(&self) -> bool {
+        self.auth.enabled || self.guards.console || self.guards.admin
+    }
+
     /// Returns whether `member` is this node. This only compares the names and addresses in the configuration, without
     /// a DNS lookup. So it doesn't recognize every name of the node.
     pub(crate) fn is_own(&self, member: &Member) -> bool {
@@ -270,6 +305,16 @@ impl Config {
     /// Returns the path of the folder `conf`, which contains the configuration files of this node.
     pub(crate) fn conf_dir(&self) -> PathBuf {
         self.home.join("conf")
+    }
+}
+
+/// Warns of settings that seem to ask for a cluster, or for a part of Nacos, if the node won't be that.
+fn warn_of_expectations(sources: &mut Sources, standalone: bool, function_mode: Option<&str>) {
+    if standalone && let Some(sign) = cluster::expected_by(sources) {
+        sources.warnings.push(format!("{sign}, but the node runs alone; NACOS_SERVERS names the members"));
+    }
+    if let Some(mode) = function_mode {
+        sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));
     }
 }
 

@@ -18,7 +18,7 @@ use crate::error::{Error, Result, one_line};
 use crate::model::journal::{Action, Entry, Kind, Subject};
 use crate::os::clock::wall_now_ms;
 use crate::outbound;
-use crate::settings::{Config, NotifySettings, Parsed, Receiver};
+use crate::settings::{Config, NotifySettings, Receiver};
 pub(crate) use message::{Notification, Telling};
 pub(crate) use refusal::Obstacle;
 
@@ -42,7 +42,7 @@ pub(crate) struct Failure {
 /// # Errors
 /// [`Error::Input`] if there is no receiver, and [`Error::Unavailable`] if it has not taken the message.
 pub(crate) fn send_test(config: &Config) -> Result<String> {
-    let settings = Parsed::new(config.clone())?.added.notify;
+    let settings = config.notify.0.clone();
     if settings.url.is_empty() {
         return Err(Error::Input("there is no receiver; name one in the property nacre.notify.url".into()));
     }

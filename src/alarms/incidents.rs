@@ -156,7 +156,7 @@ pub(crate) fn all(node: &impl Node) -> Vec<Incident> {
 
 /// Ends the incident of a service although it is not well. The other members follow within seconds.
 pub(crate) fn dismiss(node: &impl Node, key: &ServiceKey, user: Option<String>, address: Option<String>) -> Result<()> {
-    let (journal, mut board) = (node.journal()?, node.alarms().incidents.board.lock());
+    let (journal, mut board) = (node.journal(), node.alarms().incidents.board.lock());
     let entries = board.dismiss(key, Phase::Dismissed { at_ms: date_ms(), user, address });
     publish(journal, &mut board, entries.ok_or_else(|| Error::Input(format!("{} has no outage", key.name)))?);
     Ok(())
@@ -186,7 +186,7 @@ pub(crate) fn sights(node: &impl Node, keys: &[ServiceKey]) -> Vec<Sight> {
         if sight.state.counted_ms.is_none() {
             let key = sight.service.clone();
             let read = move |database: &Database| database.timeline(&key, now.ms.saturating_sub(WEEK_MS), now.ms);
-            let Ok(past) = node.journal().and_then(|journal| journal.read(read)) else { break };
+            let Ok(past) = node.journal().read(read) else { break };
             sight.week = Week::of(&Count::of_past(past, now), now.ms);
         }
     }
@@ -224,7 +224,7 @@ async fn restore(node: &Arc<impl Node>, journal: &Journal) {
 
 /// Watches for incidents, and for troubles of the node, until it stops.
 pub(crate) async fn run(node: Arc<impl Node>) {
-    let Ok(journal) = node.journal() else { return };
+    let journal = node.journal();
     let incidents = &node.alarms().incidents;
     incidents.began_ms.store(node.awake_ms(), Relaxed);
     let mut troubles = Troubles::restored(&*node, journal).await;
@@ -275,7 +275,7 @@ fn discount_jump(node: &impl Node, last: &mut (u64, Instant)) {
 
 /// Returns the services that have to be compared with the other members.
 fn look(node: &impl Node, wants_all: bool, checks_demands: bool) -> Result<Vec<ServiceKey>> {
-    let journal = node.journal()?;
+    let journal = node.journal();
     let subscribed = checks_demands.then(|| node.push().counts().into_iter().map(|(key, _)| key).collect());
     let reports = journal.take_reports();
     let now = now(node);
@@ -289,7 +289,7 @@ fn look(node: &impl Node, wants_all: bool, checks_demands: bool) -> Result<Vec<S
 }
 
 fn compare(node: &impl Node, asked: &[ServiceKey], mut sights: Vec<Sight>) -> Result<()> {
-    let (journal, board) = (node.journal()?, &node.alarms().incidents.board);
+    let (journal, board) = (node.journal(), &node.alarms().incidents.board);
     let mut listened = suspects::Listened::new();
     for sight in &mut sights {
         listened.entry(sight.service.clone()).or_default().append(&mut sight.listened);

@@ -249,7 +249,7 @@ impl Day {
         let Some(found) = found else { return Ok(false) };
         let miss = search.miss(asked, found, is_down, now_ms);
         let subject = miss.subject.clone();
-        let told = node.journal()?.read(move |database| database.latest_about(&subject, MAX_OF_NAME as i64))?;
+        let told = node.journal().read(move |database| database.latest_about(&subject, MAX_OF_NAME as i64))?;
         // A miss from before the service went down says nothing of a move.
         let is_new = told.iter().all(|one| one.hints != miss.hints || Some(one.time_ms) < gone_ms);
         let of_name = self.pairs.entry(found.clone()).or_default();
@@ -258,7 +258,7 @@ impl Day {
             *self.counts.entry(asked.address).or_default() += 1;
         }
         if is_new {
-            node.journal()?.record(vec![miss], Vec::new());
+            node.journal().record(vec![miss], Vec::new());
         }
         Ok(true)
     }

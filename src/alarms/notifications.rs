@@ -94,7 +94,7 @@ struct Sender<'a, N> {
 
 /// Sends notifications until the node stops.
 pub(crate) async fn run(node: Arc<impl Node>) {
-    let Ok(journal) = node.journal() else { return };
+    let journal = node.journal();
     let (stored, delivered) =
         journal.ask_until_answered(|database| Ok((database.memo(TOPIC, "cursor")?, database.memos(DELIVERED)?))).await;
     let (shared, stored) = (&node.alarms().notifications, stored.and_then(|json| serde_json::from_str(&json).ok()));

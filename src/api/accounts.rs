@@ -323,7 +323,7 @@ async fn off_runtime<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let client = admitted.address().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-    app.state().slow_answers.run(client, work).await?
+    app.slow_answers.run(client, work).await?
 }
 
 /// Deletes a user who is no permanent admin, together with the user's roles.

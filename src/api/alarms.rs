@@ -11,7 +11,6 @@ use crate::alarms::notifications::{Progress, Token};
 use crate::alarms::troubles::Finding;
 use crate::alarms::{Alarms, Node};
 use crate::commit::clock_error_s;
-use crate::error::Result;
 use crate::journal::Journal;
 use crate::model::ServiceKey;
 use crate::model::journal::Ending;
@@ -91,11 +90,11 @@ fn down(app: &App) -> Option<String> {
 
 impl Node for App {
     fn alarms(&self) -> &Alarms {
-        &self.state().alarms
+        &self.alarms
     }
 
     fn rules(&self) -> &JournalSettings {
-        &self.state().journal_settings
+        &self.journal_settings
     }
 
     fn registry(&self) -> &Registry {
@@ -106,8 +105,8 @@ impl Node for App {
         &self.push
     }
 
-    fn journal(&self) -> Result<&Journal> {
-        App::journal(self)
+    fn journal(&self) -> &Journal {
+        &self.journal
     }
 
     fn awake_ms(&self) -> u64 {

@@ -1,32 +1,52 @@
 //! Gives use cases access to the other parts of this node, such as the registry and the settings.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
-use tokio::sync::{mpsc, oneshot};
+use ipnet::IpNet;
+use parking_lot::RwLock;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
+use super::accounts::lapse::Lapse;
+use super::accounts::outsiders;
+use super::backups::Backups;
+use super::configurations;
+use super::current::Rounds;
+use super::fitness::Unfit;
+use super::kit::recovery::Roll;
 use super::live::LiveSettings;
 use super::records::Console;
-use super::state::NodeState;
+use super::room::{Disks, GivenWay};
+use super::survey::MAX_SURVEYS;
+use super::survey::clients::Connections;
 use super::traffic::Traffic;
+use crate::alarms::Alarms;
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::cluster::members::Members;
 use crate::commit::{Author, Commit};
 use crate::consensus::Consensus;
 use crate::error::Result;
+use crate::journal::Journal;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
+use crate::model::fault::Faults;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
+use crate::net::work_queue::{WorkQueue, spare_threads};
+use crate::os::network::Interfaces;
 use crate::push::Push;
 use crate::registry::Registry;
-use crate::settings::Lookup;
+use crate::settings::{Config, JournalSettings, Lookup, NamedBy, StoreSettings, V1Like};
+
+/// How many slow requests may wait for a thread, for example searches. Each client address has at most one of them in
+/// the queue.
+pub(crate) const SLOW_ANSWERS_WAITING: usize = 64;
 
 /// A function that returns the metrics of this node in the text format of Prometheus. It reads files and visits every
 /// registered instance. That takes a while, so it must not run on the threads that answer requests.
-pub(crate) type Collect = Arc<dyn Fn() -> Result<String> + Send + Sync>;
+pub(crate) type Collect = Arc<dyn Fn(&App) -> Result<String> + Send + Sync>;
 
 /// The settings of `/actuator` on the main HTTP port. They say which parts of `/actuator` clients can read.
 pub(crate) struct Actuator {
@@ -47,51 +67,151 @@ pub(crate) struct SwitchLookup {
     pub outcome: oneshot::Sender<Result<()>>,
 }
 
-/// The parts of this node that use cases work with.
+/// The parts of this node that use cases work with, and the settings and state that they share.
 pub(crate) struct App {
     /// All services and their instances, in memory.
-    pub registry: Arc<Registry>,
+    pub(crate) registry: Arc<Registry>,
     /// Carries out commands, such as the registration of an instance. Every change to the store and the registry goes
     /// through it.
-    pub commit: Commit,
+    pub(crate) commit: Commit,
     /// The clock that measures how long ago an instance sent its last heartbeat.
-    pub clock: AwakeClock,
+    pub(crate) clock: AwakeClock,
     /// The context path, which all paths of the API begin with, such as `/nacos`. It may be empty.
-    pub context: String,
+    pub(crate) context: String,
     /// The members of the cluster, including this node.
-    pub members: Arc<Members>,
+    pub(crate) members: Arc<Members>,
     /// Exchanges ephemeral instances (those that are removed when their heartbeats stop) with the other members of the
     /// cluster. `None` if this node runs without a cluster.
-    pub cluster: Option<Arc<Cluster>>,
+    pub(crate) cluster: Option<Arc<Cluster>>,
     /// The Raft group, by which all members agree on persistent data. `None` if this node runs without a cluster.
-    pub consensus: Option<Consensus>,
+    pub(crate) consensus: Option<Consensus>,
     /// The HTTP port of this node. Some answers contain it.
-    pub port: u16,
+    pub(crate) port: u16,
     /// The value of the configuration property `nacos.functionMode`. Some answers contain it.
-    pub function_mode: Option<String>,
+    pub(crate) function_mode: Option<String>,
     /// Settings of the HTTP API that can change without a restart.
-    pub live: LiveSettings,
+    pub(crate) live: LiveSettings,
     /// Notifies subscribers when the instances of a service change.
-    pub push: Push,
+    pub(crate) push: Push,
     /// Checks logins and rights.
-    pub auth: Auth,
+    pub(crate) auth: Auth,
     /// Counts the answered requests by route and status, for the metrics.
-    pub traffic: Arc<Traffic>,
+    pub(crate) traffic: Traffic,
     /// Says which paths below `/actuator` are open to clients, for example the one for the metrics. Also contains the
     /// function that collects the metrics.
-    pub actuator: Actuator,
+    pub(crate) actuator: Actuator,
     /// Data that the web console keeps between requests.
-    pub console: Arc<Console>,
+    pub(crate) console: Console,
     /// Asks a background task to read the list of cluster members from another source, for example from an address
     /// server instead of the file `cluster.conf`.
-    pub switch_lookup: mpsc::Sender<SwitchLookup>,
+    pub(crate) switch_lookup: mpsc::Sender<SwitchLookup>,
+    pub(crate) store_settings: StoreSettings,
+    /// The largest number of writes that may wait for the store.
+    pub(crate) queue_len: usize,
+    /// Whether `nacos.standalone` is set.
+    pub(super) is_alone_on_purpose: bool,
+    pub(crate) v1_like: V1Like,
+    /// The networks in which the ports of instances may be tried. An empty list allows all.
+    pub(super) allowed_networks: Vec<IpNet>,
+    pub(super) interfaces: Interfaces,
+    /// The quota, and what else the use cases of configurations share.
+    pub(crate) configurations: configurations::Shared,
+    /// The connected clients. This stays empty on a node without a port for gRPC.
+    pub(crate) connections: OnceLock<Weak<dyn Connections>>,
+    /// Limits the surveys that ask the other members at the same time.
+    pub(super) survey_turns: Arc<Semaphore>,
+    /// The latest verdict on this member. `None` while it is fit.
+    pub(crate) unfit: RwLock<Option<Unfit>>,
+    /// What the disks of the members allow. It is `None` on a node without peers.
+    pub(super) disks: RwLock<Option<Disks>>,
+    pub(crate) given_way: GivenWay,
+    pub(super) rounds: Arc<Rounds>,
+    pub(super) searches_of_watches: WorkQueue,
+    /// Does the slow work of requests, such as an export or the hashing of a new password.
+    pub(crate) slow_answers: WorkQueue,
+    pub(crate) journal: Journal,
+    pub(crate) journal_settings: JournalSettings,
+    pub(crate) outsiders: outsiders::Shared,
+    pub(super) lapse: RwLock<Lapse>,
+    pub(crate) alarms: Alarms,
+    pub(crate) backups: Backups,
+    pub(crate) faults: Arc<Faults>,
+    /// This stays empty on a node without a kit.
+    pub(crate) roll: OnceLock<Roll>,
+}
+
+/// The running parts from which an [`App`] is made. Its fields of the same names describe them.
+pub(crate) struct AppParts {
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) commit: Commit,
+    pub(crate) clock: AwakeClock,
+    pub(crate) members: Arc<Members>,
+    pub(crate) cluster: Option<Arc<Cluster>>,
+    pub(crate) consensus: Option<Consensus>,
+    pub(crate) port: u16,
+    pub(crate) push: Push,
+    pub(crate) auth: Auth,
+    pub(crate) journal: Journal,
+    pub(crate) console: Console,
+    pub(crate) traffic: Traffic,
+    pub(crate) collect: Collect,
+    pub(crate) switch_lookup: mpsc::Sender<SwitchLookup>,
 }
 
 impl App {
-    /// Returns what the use cases share beyond the public fields. Programs build an `App` with a literal, so it can't gain
-    /// a field. The state rides in the console, because that is its only part that is made from the settings.
-    pub(crate) fn state(&self) -> &NodeState {
-        &self.console.for_app
+    /// Puts the running `parts` together with the state of the use cases, which begins empty.
+    pub(crate) fn new(config: &Config, parts: AppParts) -> Self {
+        let http = &config.http;
+        let live = LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
+        live.set_hosts(config.guards.hosts.clone());
+        let alarms = Alarms::default();
+        *alarms.notifications.settings.write() = config.notify.0.clone();
+        let exposes = |name| config.metrics.exposes(name);
+        Self {
+            registry: parts.registry,
+            commit: parts.commit,
+            clock: parts.clock,
+            context: config.context_path.clone(),
+            members: parts.members,
+            cluster: parts.cluster,
+            consensus: parts.consensus,
+            port: parts.port,
+            function_mode: config.function_mode.map(str::to_owned),
+            live,
+            push: parts.push,
+            auth: parts.auth,
+            traffic: parts.traffic,
+            actuator: Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect: parts.collect },
+            console: parts.console,
+            switch_lookup: parts.switch_lookup,
+            store_settings: config.store.clone(),
+            queue_len: config.commit.queue_len,
+            is_alone_on_purpose: config.named_by == NamedBy::Nobody,
+            v1_like: config.api.v1_like,
+            allowed_networks: config.checks.networks.clone(),
+            interfaces: Interfaces::default(),
+            configurations: configurations::Shared::new(config.configurations.clone()),
+            connections: OnceLock::new(),
+            survey_turns: Arc::new(Semaphore::new(MAX_SURVEYS)),
+            unfit: RwLock::default(),
+            disks: RwLock::default(),
+            given_way: GivenWay::default(),
+            rounds: Arc::default(),
+            searches_of_watches: super::watches::queue(),
+            slow_answers: WorkQueue::new(
+                spare_threads(),
+                SLOW_ANSWERS_WAITING,
+                "too many slow requests at once, try again later",
+            ),
+            journal: parts.journal,
+            journal_settings: config.journal.clone(),
+            outsiders: outsiders::Shared::default(),
+            lapse: RwLock::default(),
+            alarms,
+            backups: Backups::new(config.data_dir.clone()),
+            faults: Arc::default(),
+            roll: OnceLock::new(),
+        }
     }
 
     /// Returns the switches, which are settings for the whole cluster.
@@ -193,7 +313,7 @@ impl App {
 
     /// Returns why this node is no help to its Raft group. An operator who has set `nacos.standalone` doesn't want it to be.
     pub(super) fn lack_in_group(&self) -> Option<&'static str> {
-        let group = self.consensus.as_ref().filter(|_| !self.state().is_alone_on_purpose)?;
+        let group = self.consensus.as_ref().filter(|_| !self.is_alone_on_purpose)?;
         let stranded = "this data folder is a member's, but no other member is listed; list them, or see `nacre store go-on-alone`";
         group.is_stranded().then_some(stranded).or_else(|| group.lack())
     }

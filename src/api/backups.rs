@@ -39,7 +39,7 @@ pub(crate) struct Download {
 }
 
 pub(crate) fn timer(app: &App) -> Option<&Timer> {
-    app.state().backups.timer.get().map(|timer| &**timer)
+    app.backups.timer.get().map(|timer| &**timer)
 }
 
 /// Whether a backup would have hashes of passwords, although no caller can prove to be an admin.
@@ -49,7 +49,7 @@ pub(crate) fn needs_logins(app: &App) -> bool {
 
 /// Returns a backup of this moment for a caller who may read the accounts. This blocks.
 pub(crate) fn download(app: &App, admitted: &Admitted) -> Result<Download> {
-    let backups = &app.state().backups;
+    let backups = &app.backups;
     if admitted.standing() == Standing::Behind {
         return Err(Standing::Behind.refusal());
     }

@@ -25,7 +25,7 @@ use crate::registry::{check_service_name, is_service_name, is_storable_name};
 
 /// Fails while a kit has the node refuse registrations.
 pub(super) fn kit(app: &App) -> Result<()> {
-    if app.state().faults.is_refusing() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
+    if app.faults.is_refusing() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
 }
 
 /// Runs all checks of a command.
@@ -46,7 +46,7 @@ pub(super) fn at_once(app: &App, admitted: &Admitted, command: &mut Command) -> 
 
 /// Only the node of a kit has a roll.
 fn keep_lifetime(app: &App, command: &mut Command) {
-    if app.state().roll.get().is_some()
+    if app.roll.get().is_some()
         && let Command::Register(key, instance) | Command::Replace(key, instance, _) = command
         && key.ephemeral
         && instance.lifetime == Lifetime::Beats

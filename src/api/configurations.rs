@@ -89,7 +89,7 @@ impl Shared {
 }
 
 fn shared(app: &App) -> &Shared {
-    &app.state().configurations
+    &app.configurations
 }
 
 /// Whether the caller has the right for `action` on a key.
@@ -164,7 +164,7 @@ pub(crate) fn read(
 #[inline]
 fn note_read(app: &App, admitted: &Admitted, asker: Asker<'_>, key: &Key, is_found: bool) {
     shared(app).reads.add(1);
-    app.state().alarms.misses.note_read(key, asker, admitted.user(), is_found);
+    app.alarms.misses.note_read(key, asker, admitted.user(), is_found);
 }
 
 /// Returns the same as [`read`] without a tag if the node is current, and that would find a small text.

@@ -81,7 +81,7 @@ impl Rounds {
 /// Waits briefly until this node is current, and returns what it is then.
 pub(crate) async fn standing(app: &App) -> Standing {
     let Some(group) = &app.consensus else { return Standing::Current };
-    let (rounds, deadline) = (&app.state().rounds, Instant::now() + PATIENCE);
+    let (rounds, deadline) = (&app.rounds, Instant::now() + PATIENCE);
     let (too_early, mut succeeded) = (rounds.last_begun.load(SeqCst), rounds.last_succeeded.subscribe());
     while group.may_catch_up() && Instant::now() < deadline {
         rounds.plan(group);

@@ -29,7 +29,7 @@ const LOOK_MS: u64 = 200;
 impl App {
     /// Returns what is wrong with this member, or `None` if it is fit.
     pub(crate) fn unfit(&self) -> Option<Unfit> {
-        let judged = self.state().unfit.read().clone();
+        let judged = self.unfit.read().clone();
         // A client that has just been refused must not find the node ready, so this doesn't wait for the next look.
         let failure = self.commit.status().failure().map(Trouble::Store);
         let has_better = judged.as_ref().is_some_and(|unfit| unfit.has_better);
@@ -39,7 +39,7 @@ impl App {
     /// Returns why clients have to use another member, if they do.
     pub(super) fn sends_away(&self) -> Option<Trouble> {
         self.cluster.as_ref()?;
-        self.state().unfit.read().as_ref().filter(|unfit| unfit.has_better).map(|unfit| unfit.trouble.clone())
+        self.unfit.read().as_ref().filter(|unfit| unfit.has_better).map(|unfit| unfit.trouble.clone())
     }
 
     /// Returns why the member at `address` is not ready, as far as this node knows.
@@ -116,7 +116,7 @@ pub(crate) fn start(app: &Arc<App>) {
     }
     room::compare_disks(app);
     let (app, mut judge) = (Arc::clone(app), Judge::default());
-    *app.state().unfit.write() = judge.look(&signs(&app), 0);
+    *app.unfit.write() = judge.look(&signs(&app), 0);
     tokio::spawn(erased(async move {
         // The looks are the clock, so a pause of the whole process counts against nothing.
         for looks in 1_u64.. {
@@ -131,7 +131,7 @@ pub(crate) fn start(app: &Arc<App>) {
             let unfit = judge.look(&signs, looks * LOOK_MS);
             let is_unreached = unfit.as_ref().is_some_and(|unfit| unfit.trouble == Trouble::Unreached);
             app.consensus.iter().for_each(|group| group.note_unreached(is_unreached));
-            let before = std::mem::replace(&mut *app.state().unfit.write(), unfit.clone());
+            let before = std::mem::replace(&mut *app.unfit.write(), unfit.clone());
             let serious = |unfit: Option<Unfit>| Some(unfit?.trouble).filter(|trouble| *trouble != Trouble::Starting);
             let (action, detail) = match (serious(before), serious(unfit)) {
                 (None, Some(reason)) => {
@@ -145,9 +145,7 @@ pub(crate) fn start(app: &Arc<App>) {
                 _ => continue,
             };
             let entry = Entry { detail, ..Entry::new(date_ms(), Subject::named(Kind::Node, ""), action) };
-            if let Ok(journal) = app.journal() {
-                journal.record(vec![entry], Vec::new());
-            }
+            app.journal.record(vec![entry], Vec::new());
         }
     }));
 }

@@ -8,19 +8,13 @@ use super::{Admitted, App};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
 use crate::commit::date_ms;
 use crate::error::{Error, Result};
-use crate::journal::{Condition, Journal, Visible};
+use crate::journal::{Condition, Visible};
 pub(crate) use crate::journal::{Filter, Host, Look, MAX_PAGE, Page, Past, Timeline};
 use crate::model::ServiceKey;
 use crate::model::journal::{Entry, Kind, Subject};
 
-impl App {
-    pub(crate) fn journal(&self) -> Result<&Journal> {
-        self.state().journal.get().ok_or_else(|| Error::Unavailable("this node has no journal".into()))
-    }
-}
-
 pub(crate) fn condition(app: &App) -> Condition {
-    app.journal().map(Journal::condition).unwrap_or_default()
+    app.journal.condition()
 }
 
 pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool {
@@ -58,7 +52,7 @@ pub(crate) fn entries(app: &Arc<App>, admitted: &Admitted, filter: Filter) -> Re
     }
     let (reader, admitted) = (app.clone(), admitted.clone());
     let visible: Visible = Box::new(move |subject| may_see(&reader, &admitted, subject));
-    app.journal()?.read(move |database| database.page(&filter, &visible))
+    app.journal.read(move |database| database.page(&filter, &visible))
 }
 
 /// Returns the number of the change of a configuration that `entry` is about, if the history still has it.
@@ -71,7 +65,7 @@ pub(crate) fn revision(app: &App, entry: &Entry) -> Option<u64> {
 pub(crate) fn past(app: &App, admitted: &Admitted, key: ServiceKey, at_ms: Option<u64>) -> Result<Past> {
     admitted.require(app, READ, || Names::of(&key))?;
     check_past("at", at_ms.unwrap_or_default())?;
-    app.journal()?.read(move |database| database.past(&key, at_ms.unwrap_or(u64::MAX).min(database.until_ms())))
+    app.journal.read(move |database| database.past(&key, at_ms.unwrap_or(u64::MAX).min(database.until_ms())))
 }
 
 /// Returns the changes of a service in the `span_ms` up to `to_ms`, or up to now.
@@ -83,7 +77,7 @@ pub(crate) fn timeline(
     to_ms: Option<u64>,
 ) -> Result<Timeline> {
     admitted.require(app, READ, || Names::of(&key))?;
-    app.journal()?.read(move |database| {
+    app.journal.read(move |database| {
         let to_ms = to_ms.unwrap_or(u64::MAX).min(database.until_ms());
         database.timeline(&key, to_ms.saturating_sub(span_ms), to_ms)
     })

@@ -266,5 +266,5 @@ fn listed(names: impl ExactSizeIterator<Item = String>) -> String {
 
 /// Returns when the journal's files have all changes up to now.
 pub(crate) async fn flush_journal(app: &App) -> Result<()> {
-    app.journal()?.ask(|_| Ok(())).await
+    app.journal.ask(|_| Ok(())).await
 }

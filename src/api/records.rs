@@ -5,7 +5,6 @@ pub(crate) mod summary;
 
 use std::sync::Arc;
 
-use super::state::NodeState;
 use crate::commit::StoreStats;
 use crate::model::restart::Restart;
 use crate::telemetry::history::History;
@@ -23,17 +22,11 @@ pub(crate) struct Console {
     /// Counters of the store.
     pub store: Arc<StoreStats>,
     pub(crate) summaries: Summaries,
-    /// This is not the console's, see [`App::state`](super::App::state).
-    pub(super) for_app: Arc<NodeState>,
 }
 
 impl Console {
-    pub(crate) fn with_state(
-        restart: Restart,
-        events: Arc<Events>,
-        store: Arc<StoreStats>,
-        state: Arc<NodeState>,
-    ) -> Self {
-        Self { restart, events, history: History::default(), store, summaries: Summaries::default(), for_app: state }
+    /// Creates the records of a node that has just started.
+    pub(crate) fn new(restart: Restart, events: Arc<Events>, store: Arc<StoreStats>) -> Self {
+        Self { restart, events, history: History::default(), store, summaries: Summaries::default() }
     }
 }

@@ -14,7 +14,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::App;
-use super::state::NodeState;
 use crate::cluster::links::Link;
 use crate::commit;
 use crate::error::{Error, Result};
@@ -58,10 +57,6 @@ pub(crate) struct Quota {
 }
 
 impl Quota {
-    pub(crate) fn new(state: &NodeState, budget: &DiskBudget) -> Self {
-        Self::within(state.configurations.settings.quota_bytes, &disks(state, budget), budget.live().others)
-    }
-
     /// Returns what `disks` leave of the `setting` beside so many bytes of other rows.
     pub(super) fn within(setting: usize, disks: &Disks, others: u64) -> Self {
         // While no compaction fits, erasing frees nothing, and growth is refused anyway.
@@ -78,8 +73,8 @@ fn own_disk(budget: &DiskBudget) -> Option<Disk> {
     budget.limits().map(|limits| Disk { limits, member: None })
 }
 
-fn disks(state: &NodeState, budget: &DiskBudget) -> Disks {
-    state.disks.read().clone().unwrap_or_else(|| Disks::alone(own_disk(budget)))
+fn disks(app: &App) -> Disks {
+    app.disks.read().clone().unwrap_or_else(|| Disks::alone(own_disk(app.commit.budget())))
 }
 
 /// Works out what the disks of the members allow. Requests read the result, so call this several times a second.
@@ -98,18 +93,18 @@ pub(super) fn compare_disks(app: &App) {
         able += usize::from(is_able);
     }
     budget.is_dispensable.store(refuses(app) && able * 2 > others.len() + 1, Relaxed);
-    *app.state().disks.write() = (!others.is_empty()).then(|| Disks::of_cluster(present, others.len() + 1));
+    *app.disks.write() = (!others.is_empty()).then(|| Disks::of_cluster(present, others.len() + 1));
 }
 
 /// Returns why this member can't keep up with its peers, if its disk is full.
 pub(super) fn lack_of_member(app: &App) -> Option<Arc<str>> {
-    let is_full = app.state().disks.read().is_some() && app.commit.budget().fullness() == Fullness::Full;
+    let is_full = app.disks.read().is_some() && app.commit.budget().fullness() == Fullness::Full;
     (is_full && refuses(app)).then(|| with_advice(NO_COMPACTION).into())
 }
 
 impl App {
     pub(crate) fn quota(&self) -> Quota {
-        Quota::new(self.state(), self.commit.budget())
+        Quota::within(self.configurations.settings.quota_bytes, &disks(self), self.commit.budget().live().others)
     }
 }
 
@@ -134,7 +129,7 @@ pub(crate) fn store_view(app: &App) -> StoreView {
 
 /// Warns if the disk of the data folder `dir` can't carry the quota.
 pub(crate) fn warn_if_small(app: &App, dir: &Path) {
-    let (survey, quota) = (Survey::of_files(dir), app.state().configurations.settings.quota_bytes as u64);
+    let (survey, quota) = (Survey::of_files(dir), app.configurations.settings.quota_bytes as u64);
     let (has, needs) = (survey.capacity_of_store(), survey.capacity_for(quota));
     if has < needs {
         tracing::warn!(
@@ -151,7 +146,7 @@ pub(crate) fn warn_if_small(app: &App, dir: &Path) {
 /// planned size and the largest one is reserved for them, however large the configurations are.
 pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
     let budget = app.commit.budget();
-    let (Disks { limiting, tight }, live) = (disks(app.state(), budget), budget.live());
+    let (Disks { limiting, tight }, live) = (disks(app), budget.live());
     // Ephemeral instances need no majority. So while none can store, only the disk of this member counts.
     let is_tight = tight.is_some() && budget.fullness() != Fullness::Fits;
     let limiting = if tight.is_some() { own_disk(budget).filter(|_| !is_tight) } else { limiting };
@@ -180,13 +175,13 @@ pub(super) fn check_growth(app: &App, command: &Command) -> Result<()> {
         ),
         _ => return Ok(()),
     };
-    app.state().given_way.registrations.fetch_add(1, Relaxed);
+    app.given_way.registrations.fetch_add(1, Relaxed);
     Err(Error::Storage(why))
 }
 
 /// Whether changes are refused for lack of room. The operator may prefer to keep them in memory.
 fn refuses(app: &App) -> bool {
-    app.state().store_settings.on_failure == OnFailure::Refuse
+    app.store_settings.on_failure == OnFailure::Refuse
 }
 
 /// Lets a member that is catching up gain on a large publication.
@@ -198,7 +193,7 @@ pub(super) async fn yield_to_stragglers(app: &App) {
 
 /// Fails if no majority has the space for a publication. It `grows` if it adds to the current texts.
 fn check_publication(app: &App, grows: bool) -> Result<()> {
-    let Some(disk) = disks(app.state(), app.commit.budget()).tight else { return Ok(()) };
+    let Some(disk) = disks(app).tight else { return Ok(()) };
     if refuses(app) && app.commit.status().failure().is_none() && (grows || disk.limits.fullness == Fullness::Full) {
         return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.whose()))));
     }
@@ -233,6 +228,6 @@ async fn until_room(app: &App, patient_until: Instant, grows: bool) -> Result<()
 }
 
 fn refusal(app: &App, why: &str) -> Error {
-    app.state().given_way.publications.fetch_add(1, Relaxed);
+    app.given_way.publications.fetch_add(1, Relaxed);
     Error::Storage(format!("the store takes no publications: {why}"))
 }

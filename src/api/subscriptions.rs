@@ -52,7 +52,7 @@ pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sende
         let is_restored = proof.is_none() && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms);
         is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service)
     });
-    Sender::start(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate, app.state().faults.clone())
+    Sender::start(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate, app.faults.clone())
 }
 
 /// Subscribes a connected client. Call this before reading the list for the answer, so that no change is missed.

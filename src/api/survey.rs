@@ -126,7 +126,7 @@ pub(crate) async fn ask(app: &App, _: &Admitted, question: Question) -> Replies 
 /// Like [`ask`], for a question of the node itself.
 pub(super) async fn ask_peers(app: &App, question: Question) -> Replies {
     let Some(cluster) = &app.cluster else { return Replies { question, bodies: Vec::new(), _turn: None } };
-    let turn = timeout(WAIT, app.state().survey_turns.clone().acquire_owned()).await.ok().and_then(Result::ok);
+    let turn = timeout(WAIT, app.survey_turns.clone().acquire_owned()).await.ok().and_then(Result::ok);
     let body = Bytes::from(json::to_vec(&question));
     let mut calls = JoinSet::new();
     // Every start asks about outages, and a Nacos node shouldn't get requests for a route that it lacks all the time.

@@ -250,7 +250,7 @@ impl Session {
             }
             has_room
         };
-        self.app.state().searches_of_watches.run(self.watcher.peer, work).await
+        self.app.searches_of_watches.run(self.watcher.peer, work).await
     }
 
     fn outlook(&self) -> Outlook {

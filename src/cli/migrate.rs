@@ -35,7 +35,7 @@ use crate::client::reader::{Generation, Reader};
 use crate::error::Result;
 use crate::model::verdict::Verdict;
 use crate::os::clock::wall_now_us;
-use crate::settings::{Config, Flags, Parsed, environment};
+use crate::settings::{Config, Flags, environment};
 use crate::store::tools::{self, Job, Owner};
 use crate::telemetry::progress::Bar;
 pub(crate) use changes::Changes;
@@ -81,7 +81,7 @@ pub(crate) fn run(
     let job = Job { dir: config.data_dir.clone(), progress };
     tools::check_vacant(&job)?;
     let source = open(flags, progress)?;
-    let (harvest, created) = read(&source, flags, &Parsed::new(config.clone())?)?;
+    let (harvest, created) = read(&source, flags, config)?;
     let fingerprints = harvest.fingerprints();
     let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
     let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
@@ -106,7 +106,7 @@ pub(crate) fn verify(
     progress: &(dyn Fn(&str, u64, Option<u64>) + Sync),
 ) -> Result<Changes> {
     let copy = Fingerprints::read(&config.data_dir)?;
-    let (harvest, _) = read(&open(flags, progress)?, flags, &Parsed::new(config.clone())?)?;
+    let (harvest, _) = read(&open(flags, progress)?, flags, config)?;
     let stored = tools::stored_rows(&Job { dir: config.data_dir.clone(), progress })?;
     Ok(Changes::since(&copy, &harvest.fingerprints(), &Fingerprints::of(stored.iter())))
 }
@@ -116,7 +116,7 @@ fn open<'a>(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) 
 }
 
 /// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.
-fn read(source: &Reader<'_>, flags: &MigrateFlags, config: &Parsed) -> Result<(Harvest, BTreeSet<String>)> {
+fn read(source: &Reader<'_>, flags: &MigrateFlags, config: &Config) -> Result<(Harvest, BTreeSet<String>)> {
     let began_us = wall_now_us();
     let mut harvest = Harvest::default();
     settings::copy_accounts(source, &mut harvest)?;
@@ -124,7 +124,7 @@ fn read(source: &Reader<'_>, flags: &MigrateFlags, config: &Parsed) -> Result<(H
     if source.only_runs("naming", &format!("{}&pageNo=1&pageSize=1", configurations::list_route(source))) {
         harvest.remark(ONE_PART, &"configurations");
     } else {
-        configurations::copy(source, &flags.tags, config.added.configurations.quota_bytes, &mut harvest)?;
+        configurations::copy(source, &flags.tags, config.configurations.quota_bytes, &mut harvest)?;
     }
     if source.only_runs("config", settings::switches_route(source)) {
         harvest.remark(ONE_PART, &"services, instances and switches");

@@ -11,7 +11,6 @@ use crate::error::Result;
 use crate::model::account::is_ldap_user;
 use crate::node;
 use crate::registry::Settings;
-use crate::settings::outside::OutsideSettings;
 use crate::settings::{self, Config};
 use crate::store::tools;
 
@@ -94,7 +93,7 @@ pub(super) fn passwd(user: &str, stdin: bool, home: Option<PathBuf>) -> ExitCode
 
 /// Whether a node with this configuration would refuse a password for `user`.
 fn is_outsider(user: &str, config: &Config) -> Result<bool> {
-    let outside = OutsideSettings::of(config)?;
+    let outside = &config.outside;
     if is_ldap_user(user) {
         return Ok(outside.ldap.is_some());
     }

@@ -76,7 +76,7 @@ pub(super) fn warnings(view: &View) -> Markup {
                 (Dialog::new("end-doubt", html! { (own.end_doubt) }, "DELETE v1/cs/doubt", effect, own.confirm).draw(view))
             }
         }
-        @if is_relevant && view.app.state().store_settings.durability == Durability::Off {
+        @if is_relevant && view.app.store_settings.durability == Durability::Off {
             p.note #not-kept {
                 span { b { (own.not_kept) } " " (own.not_kept_effect) " " code { "nacre.store.durability=synced" } }
             }

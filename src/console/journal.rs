@@ -122,10 +122,10 @@ pub(super) fn warnings(view: &View) -> Markup {
         @if let Some(reason) = journal::condition(&view.app).failure {
             p.note #journal-failed { span { b { (own.in_memory) } " " (reason) } }
         }
-        @if view.app.state().alarms.notifications.failure().is_some() {
+        @if view.app.alarms.notifications.failure().is_some() {
             p.note #notify-failed { span { b { (own.undelivered) } " " (own.undelivered_hint) " " code { "nacre notify test" } } }
         }
-        @for one in view.app.state().alarms.notifications.unmatched().iter().filter(|_| view.may(ADMIN)) {
+        @for one in view.app.alarms.notifications.unmatched().iter().filter(|_| view.may(ADMIN)) {
             p.note.unmatched { span.long { b { (own.unmatched) } " " code { (one.property) ": " (one.namespace) } } }
         }
     }

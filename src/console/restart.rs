@@ -79,7 +79,7 @@ impl Outcome {
 fn outcome(view: &View) -> Outcome {
     let console = view.console();
     let peer = api::members::loaded_from(&view.app);
-    Outcome::of(console.restart.current_report(), view.app.state().store_settings.durability, peer)
+    Outcome::of(console.restart.current_report(), view.app.store_settings.durability, peer)
 }
 
 /// Formats the time during which clients got no answer. It began when the node was last known to be alive and ended

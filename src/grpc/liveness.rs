@@ -32,7 +32,7 @@ impl Grpc {
         let (mut reading_since_ms, mut referral) = (sweep_ms, None);
         loop {
             let now_ms = self.app.clock.now_ms();
-            if now_ms >= sweep_ms + STALL_MS || self.app.state().faults.now() == Fault::Hang {
+            if now_ms >= sweep_ms + STALL_MS || self.app.faults.now() == Fault::Hang {
                 reading_since_ms = now_ms;
             }
             if now_ms >= sweep_ms {
@@ -85,7 +85,7 @@ impl Grpc {
 
     /// Some libraries only repeat a refused registration on a new connection, so this closes theirs after a `heal`.
     fn close_refused_clients(&self) {
-        if self.app.state().faults.is_refusing() {
+        if self.app.faults.is_refusing() {
             return;
         }
         for connection in self.instances.take_refused() {

@@ -4,6 +4,8 @@
 //! The paths and formats are those of Spring Boot, the framework that Nacos is built on. Nacos can also expose its
 //! environment variables, its memory and its loggers below `/actuator`. nacre never does.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -14,7 +16,6 @@ use super::auth::session::is_https;
 use super::call::{Call, Step};
 use super::path::{self, Path};
 use super::reply::Reply;
-use crate::api::Collect;
 use crate::error::{Error, Result};
 use crate::os::task::spawn_blocking;
 use crate::wire::json;
@@ -84,7 +85,7 @@ pub(crate) fn prometheus(call: &Call<'_>) -> Result<Step> {
     }
     let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
     Ok(Step::Blocking(Box::new(move || {
-        let page = (app.actuator.collect)()? + &crate::api::incidents::metrics::page(&app, Some(&admitted));
+        let page = (app.actuator.collect)(&app)? + &crate::api::incidents::metrics::page(&app, Some(&admitted));
         Ok(Step::Answer(Reply::metrics(page)))
     })))
 }
@@ -95,7 +96,7 @@ pub(crate) struct MetricsServer {
     /// The context path, which all paths of the API begin with, such as `/nacos`. It may be empty.
     pub context: String,
     /// The function that collects the metrics.
-    pub collect: Collect,
+    pub collect: Arc<dyn Fn() -> Result<String> + Send + Sync>,
 }
 
 impl MetricsServer {
@@ -131,8 +132,6 @@ impl MetricsServer {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
 
     #[tokio::test]

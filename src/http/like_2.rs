@@ -23,7 +23,7 @@ const PATHS: [&str; 3] = ["/v1/ns/", "/v1/cs/", "/v1/console/"];
 /// Whether a request gets the answer of Nacos 2.
 #[inline]
 pub(super) fn applies(app: &App, route: &Route, headers: &HeaderMap) -> bool {
-    app.state().v1_like == V1Like::Nacos2 && is_of_user(route, headers)
+    app.v1_like == V1Like::Nacos2 && is_of_user(route, headers)
 }
 
 #[cold]

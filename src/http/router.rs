@@ -34,10 +34,10 @@ use super::reply::{Failure, Reply};
 use super::routes::{self, Route, left_out};
 use super::sources::Sources;
 use super::{auth, availability, cors, discovery, forward, like_2};
+use crate::api::SLOW_ANSWERS_WAITING;
 use crate::api::admit::{Admitted, FORBIDDEN};
 use crate::api::answered::Counter;
 use crate::api::current::Standing;
-use crate::api::state::SLOW_ANSWERS_WAITING;
 use crate::api::{self, App, forwarding};
 use crate::auth::access::{Access, PEER};
 use crate::error::{Error, Refusal, Result};
@@ -349,9 +349,7 @@ impl Router {
                 Step::Blocking(work) if route.is_metrics => {
                     step = self.metrics.run(conn.peer().ip(), work).await.flatten()
                 }
-                Step::Blocking(work) => {
-                    step = self.app.state().slow_answers.run(conn.peer().ip(), work).await.flatten()
-                }
+                Step::Blocking(work) => step = self.app.slow_answers.run(conn.peer().ip(), work).await.flatten(),
             }
         }
     }
@@ -400,7 +398,7 @@ mod tests {
         let ip = LOCALHOST.parse().unwrap();
         // This work stands for an export that only ends after the metrics have arrived.
         let (end, ended) = std::sync::mpsc::channel::<()>();
-        let export = world.app.state().slow_answers.run(ip, move || ended.recv_timeout(Duration::from_secs(60)));
+        let export = world.app.slow_answers.run(ip, move || ended.recv_timeout(Duration::from_secs(60)));
         let scrape = async {
             let status = client.send("GET /nacos/actuator/prometheus").await.status;
             (status, end.send(()))

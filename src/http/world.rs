@@ -15,10 +15,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use super::call::Call;
 use super::params::Params;
 use super::router::Router;
-use crate::api::live::LiveSettings;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::{Actuator, Admitted, App};
+use crate::api::{Admitted, App, AppParts};
 use crate::auth::{Auth, Options, password};
 use crate::cluster::core::Settings;
 use crate::cluster::driver::PendingChanges;
@@ -27,6 +26,7 @@ use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::{self, Commit};
 use crate::console::routes::{self, ROUTES};
+use crate::journal::{self, Journal};
 use crate::model::Durability;
 use crate::model::Row;
 use crate::model::account::ADMIN_ROLE;
@@ -84,6 +84,14 @@ fn cluster(
     })
 }
 
+/// Returns a journal whose thread ends at once, so every read of it fails.
+fn journal(registry: &Arc<Registry>, commit: &Commit) -> Journal {
+    let options =
+        journal::Options { dir: None, retention_ms: 0, max_bytes: 0, max_version: 0, max_delay: <_>::default() };
+    let parts = (registry.clone(), commit.budget().clone(), Arc::default());
+    Journal::start(options, parts, &<_>::default(), std::sync::mpsc::channel().1, commit.last_ending).unwrap()
+}
+
 fn members_with<'a>(others: impl IntoIterator<Item = &'a str>) -> Members {
     let others = others.into_iter().map(|host| Member::new(host, 8848));
     Members::new(Member::new("10.0.0.1", 8848), others, 3)
@@ -138,34 +146,29 @@ impl World {
         let restart = Restart::new(started.restored, RestoredCounts::default(), 1);
         let events = Arc::new(Events::new(registry.clone()));
         let config = Config::load(&Flags::default(), []).unwrap();
-        let console = Arc::new(Console::with_state(
-            restart,
-            events,
-            started.stats,
-            crate::api::state::NodeState::new(&config, None),
-        ));
         let members = Arc::new(members);
-        let app = App {
+        let parts = AppParts {
             cluster: clustered.then(|| {
                 let identity = auth.identity.clone();
                 Arc::new(cluster(has_data, &members, identity, &registry, &commit, &clock))
             }),
             consensus: None,
+            journal: journal(&registry, &commit),
             registry,
             commit,
             push: Push::new(clock.clone(), Vec::new()),
             clock,
-            context: "/nacos".into(),
             members,
-            live: LiveSettings::new(Vec::new(), MAX_BODY_BYTES.0, MAX_BODY_BYTES.1),
             port: 8848,
-            function_mode: None,
             auth: Auth::new(auth, &[]).unwrap(),
-            traffic: Arc::new(routes::traffic()),
-            actuator: Actuator { info: false, prometheus: false, collect: Arc::new(|| Ok(String::new())) },
-            console,
+            traffic: routes::traffic(),
+            collect: Arc::new(|_| Ok(String::new())),
+            console: Console::new(restart, events, started.stats),
             switch_lookup: tokio::sync::mpsc::channel(1).0,
         };
+        let mut app = App::new(&config, parts);
+        app.live.set(Vec::new(), MAX_BODY_BYTES.0, MAX_BODY_BYTES.1);
+        (app.actuator.info, app.actuator.prometheus) = (false, false);
         Self { app: Arc::new(app), dir: Arc::new(dir) }
     }
 

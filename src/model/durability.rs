@@ -34,3 +34,12 @@ pub enum OnFailure {
     /// The change takes effect in memory. It is lost if the node stops before the store works again.
     Memory,
 }
+
+impl OnFailure {
+    /// Each choice with its name in the settings.
+    pub(crate) const WORDS: &'static [(&'static str, Self)] = &[("refuse", Self::Refuse), ("memory", Self::Memory)];
+
+    pub(crate) fn as_str(self) -> &'static str {
+        Self::WORDS.iter().find(|(_, choice)| *choice == self).map_or("", |(word, _)| word)
+    }
+}

@@ -18,8 +18,6 @@ use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::os::rights;
-use crate::settings::Parsed;
-use crate::settings::outside::OutsideSettings;
 use crate::settings::{Config, Secret};
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_KEY;
@@ -36,7 +34,7 @@ const TURN_CHECKS: usize = 4;
 ///
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
-pub(super) fn auth(config: &Parsed) -> Result<Auth> {
+pub(super) fn auth(config: &Config) -> Result<Auth> {
     let auth = Auth::new(options(config)?, &areas(config))?;
     token_keys::restore(config, &auth);
     // A member serves logins before it can change a password.
@@ -46,12 +44,12 @@ pub(super) fn auth(config: &Parsed) -> Result<Auth> {
 
 /// Prepares the directory and the identity provider that the settings name.
 pub(super) fn servers(config: &Config) -> Result<Servers> {
-    Servers::of(&OutsideSettings::of(config)?).map_err(|error| Error::Setup(error.message().to_owned()))
+    Servers::of(&config.outside).map_err(|error| Error::Setup(error.message().to_owned()))
 }
 
 /// Returns the areas that need logins even if clients don't.
-pub(super) fn areas(config: &Parsed) -> Vec<Area> {
-    let guards = &config.added.guards;
+pub(super) fn areas(config: &Config) -> Vec<Area> {
+    let guards = &config.guards;
     [guards.console.then_some(Area::Console), guards.admin.then_some(Area::Admin)].into_iter().flatten().collect()
 }
 
@@ -71,7 +69,7 @@ pub(super) fn warn_if_unused(app: &App) {
 ///
 /// # Errors
 /// [`Error::Setup`] when the key for signing login tokens can't be read or stored.
-pub(super) fn options(config: &Parsed) -> Result<Options> {
+pub(super) fn options(config: &Config) -> Result<Options> {
     let settings = &config.auth;
     let token_key = match (&settings.token_key, config.has_logins()) {
         // Without authentication, tokens have no meaning. Sign them with a random key, so that they don't become valid
@@ -116,13 +114,13 @@ pub(super) fn stored_key(data_dir: &Path) -> Option<Vec<u8>> {
 }
 
 /// Returns the password that the operator has given for the administrator, unless it is the default of Nacos.
-fn replacement(config: &Parsed) -> Option<&str> {
+fn replacement(config: &Config) -> Option<&str> {
     let Secret(given) = config.auth.admin_password.as_ref().filter(|_| config.has_logins())?;
     (given != DEFAULT_PASSWORD).then_some(given)
 }
 
 /// Returns the [replacement] if the administrator still has the default password, as after a copy from Nacos.
-fn due_replacement<'c>(config: &'c Parsed, app: &App) -> Option<&'c str> {
+fn due_replacement<'c>(config: &'c Config, app: &App) -> Option<&'c str> {
     let (given, user) = (replacement(config)?, app.registry.settings().user(ADMIN_USER)?);
     password::fits(DEFAULT_PASSWORD, &user.password_hash).then_some(given)
 }
@@ -132,7 +130,7 @@ fn due_replacement<'c>(config: &'c Parsed, app: &App) -> Option<&'c str> {
 ///
 /// # Errors
 /// [`Error::Setup`] when the administrator can't be stored or the generated password can't be shown.
-pub(super) async fn ensure_admin(config: &Parsed, app: &App) -> Result<()> {
+pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
     if !config.has_logins() {
         app.auth.bars_default_password.store(false, Ordering::Release);
         return Ok(());
@@ -174,7 +172,7 @@ pub(super) async fn ensure_admin(config: &Parsed, app: &App) -> Result<()> {
 /// Creates the first administrator of a cluster. All members share the same users, so the Raft leader does it. But while
 /// logins are switched on member by member, the leader may not have them yet. So a follower only waits for a while.
 /// The same goes for the replacement of the default password, since a second one would end the tokens of the first.
-pub(super) async fn ensure_admin_of_group(config: Parsed, app: Arc<App>) {
+pub(super) async fn ensure_admin_of_group(config: Config, app: Arc<App>) {
     let Some(group) = app.consensus.as_ref().filter(|_| config.has_logins()) else { return };
     let (own, mut checks_with_leader) = (app.members.own().address(), 0);
     let turns = 1 + app.members.others().iter().filter(|member| member.address() < own).count();

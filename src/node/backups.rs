@@ -3,10 +3,10 @@
 use crate::api::App;
 use crate::backup::{Options, Running, Timer};
 use crate::error::{Error, Result};
-use crate::settings::{Parsed, tilde};
+use crate::settings::{Config, tilde};
 
-pub(super) fn start(config: &Parsed, app: &App) -> Result<Option<Running>> {
-    let settings = &config.added.backup;
+pub(super) fn start(config: &Config, app: &App) -> Result<Option<Running>> {
+    let settings = &config.backup;
     if settings.dir.is_empty() {
         return Ok(None);
     }
@@ -14,6 +14,6 @@ pub(super) fn start(config: &Parsed, app: &App) -> Result<Option<Running>> {
     let dir = dir.map_err(|allowed| Error::Setup(format!("nacre.backup.dir must be {allowed}")))?;
     let data_dir = super::restore::data_dir(config);
     let options = Options { dir, data_dir, every_ms: settings.every_ms, keep: settings.keep };
-    let timer = app.state().backups.timer.get_or_init(|| Timer::new(options, app.clock.clone())).clone();
+    let timer = app.backups.timer.get_or_init(|| Timer::new(options, app.clock.clone())).clone();
     timer.start(app.commit.clone(), app.has_group(), app.console.restart.report.created).map(Some)
 }

@@ -20,7 +20,6 @@ use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::os::task::erased;
 use crate::registry::Registry;
-use crate::settings::Parsed;
 use crate::settings::{self, Config, NamedBy};
 use crate::store::RestoreReport;
 
@@ -111,7 +110,7 @@ pub(super) struct SharedState {
 /// [`Error::Setup`](crate::error::Error::Setup) when an HTTP header can't contain
 /// the address of this node or the configured server identity.
 pub(super) fn prepare(
-    config: &Parsed,
+    config: &Config,
     shared: &SharedState,
     notes: PendingChanges,
     report: &RestoreReport,

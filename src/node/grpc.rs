@@ -11,7 +11,7 @@ use crate::grpc::Grpc;
 use crate::net::entrances::Entrances;
 use crate::net::server::{Limits, Server};
 use crate::os::task::erased;
-use crate::settings::{Config, Parsed};
+use crate::settings::Config;
 
 /// Returns the limits for clients that use gRPC. As many of them can connect as clients that use HTTP.
 pub(super) fn limits(config: &Config) -> Limits {
@@ -25,8 +25,8 @@ pub(super) fn limits(config: &Config) -> Limits {
 }
 
 /// Returns how long instances and overrides wait for their clients.
-pub(super) fn waits(config: &Parsed) -> Waits {
-    Waits { return_ms: config.added.waits.return_ms, override_ms: config.added.waits.override_ms }
+pub(super) fn waits(config: &Config) -> Waits {
+    Waits { return_ms: config.waits.return_ms, override_ms: config.waits.override_ms }
 }
 
 /// The running server for clients that use gRPC.
@@ -41,7 +41,7 @@ impl GrpcServer {
     /// Starts to serve the connections of `entrances`.
     pub(super) fn start(server: Server, app: &Arc<App>, waits: Waits, entrances: Entrances) -> Self {
         let grpc = Arc::new(Grpc::waiting(Arc::clone(app), waits));
-        app.state().connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
+        app.connections.get_or_init(|| Arc::<Grpc>::downgrade(&grpc));
         let background =
             [tokio::spawn(erased(Arc::clone(&grpc).watch())), tokio::spawn(erased(Arc::clone(&grpc).notify()))];
         let (stop, stopped) = oneshot::channel();

@@ -97,15 +97,15 @@ pub(crate) struct Controls {
 impl Controls {
     /// Exposes the clients of the servers for HTTP and gRPC to faults. Call this before they accept any.
     pub(super) fn new(app: &Arc<App>, http: &Server, grpc: &Server) -> Self {
-        app.state().roll.get_or_init(Roll::default);
-        http.expose_to(app.state().faults.clone(), app.cluster.is_some());
-        grpc.expose_to(app.state().faults.clone(), false);
+        app.roll.get_or_init(Roll::default);
+        http.expose_to(app.faults.clone(), app.cluster.is_some());
+        grpc.expose_to(app.faults.clone(), false);
         Self { app: Arc::clone(app), servers: [http.clone(), grpc.clone()] }
     }
 
     /// Refuses registrations from now on, or accepts them again.
     pub(crate) fn set_refusing(&self, refuses: bool) {
-        self.app.state().faults.set_refusing(refuses);
+        self.app.faults.set_refusing(refuses);
     }
 
     /// Carries out `verb`, and returns the fields of its answer. The caller stops the node after [`Verb::Stop`].
@@ -150,13 +150,13 @@ impl Controls {
 
     /// Ends the connections of a hanging node, because a stop would wait for them in vain.
     pub(crate) fn prepare_stop(&self) {
-        if self.app.state().faults.now() == Fault::Hang {
+        if self.app.faults.now() == Fault::Hang {
             self.replace(Fault::Cut);
         }
     }
 
     async fn set(&self, fault: Fault) {
-        let is_resuming = self.app.state().faults.now() == Fault::Hang && fault != Fault::Hang;
+        let is_resuming = self.app.faults.now() == Fault::Hang && fault != Fault::Hang;
         let backlog = if is_resuming { age::resume(&self.app).max(LEAST_BACKLOG) } else { Duration::ZERO };
         self.replace(fault);
         tokio::time::sleep(backlog).await;
@@ -164,7 +164,7 @@ impl Controls {
     }
 
     fn replace(&self, fault: Fault) {
-        if self.app.state().faults.set(fault) != fault {
+        if self.app.faults.set(fault) != fault {
             tracing::info!(?fault, "the owner of this node has changed what clients see");
             self.app.registry.note_hang(fault == Fault::Hang);
             self.servers.iter().for_each(Server::note_fault);

@@ -28,7 +28,6 @@ use crate::os::clock::wall_now;
 use crate::os::rights::{Account, runs_as_root};
 use crate::registry::Settings;
 use crate::settings::Config;
-use crate::settings::Parsed;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{NEW_PASSWORD, Name};
 use crate::store::tools;
@@ -118,7 +117,7 @@ fn files(dir: &DataDir) -> impl DoubleEndedIterator<Item = Name> + use<> {
 
 /// Sets the passwords that [`leave_password`] has left in the data folder, the oldest first. While authentication is
 /// off, this has to wait. If a change fails because of the disk or the cluster, the rest is kept for the next time.
-pub(super) async fn apply(config: &Parsed, app: &App) {
+pub(super) async fn apply(config: &Config, app: &App) {
     if !config.has_logins() {
         return;
     }

@@ -18,7 +18,6 @@ use crate::api::accounts::lapse;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::os::task::spawn_blocking;
-use crate::settings::Parsed;
 use crate::settings::{self, Config, Diff};
 use crate::telemetry;
 
@@ -41,7 +40,7 @@ impl Reloader {
 /// All parts of the node that have settings which can change while it runs.
 pub(super) struct Reload {
     /// The settings that are currently in effect.
-    pub(super) config: Parsed,
+    pub(super) config: Config,
     pub(super) app: Arc<App>,
     pub(super) server: Server,
     pub(super) grpc_server: Server,
@@ -87,7 +86,7 @@ impl Reload {
 
     async fn reload(&mut self, read: Read) -> Result<Diff> {
         let read = move || {
-            let config = Parsed::new(read()?)?;
+            let config = read()?;
             let auth = accounts::options(&config)?;
             let servers = accounts::servers(&config)?;
             Ok((config, auth, servers))
@@ -101,7 +100,7 @@ impl Reload {
         let found = settings::diff(&self.config, &new);
         if found.live.is_empty() {
             // The trusted certificates may be new even if no property is.
-            *self.app.state().outsiders.servers.write() = servers;
+            *self.app.outsiders.servers.write() = servers;
             // An explicit `false` is no change of a value, but it ends a lapse.
             lapse::follow(&self.app, &new);
             new_password::apply(&new, &self.app).await;
@@ -112,11 +111,11 @@ impl Reload {
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
         self.app.auth.replace(auth, &accounts::areas(&new))?;
-        *self.app.state().outsiders.servers.write() = servers;
+        *self.app.outsiders.servers.write() = servers;
         token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);
         lapse::follow(&self.app, &new);
-        self.app.live.set_hosts(new.added.guards.hosts.clone());
+        self.app.live.set_hosts(new.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;
         }
@@ -124,14 +123,14 @@ impl Reload {
         if (&new.tls, &new.member_tls) != (&self.config.tls, &self.config.member_tls) {
             tls::apply((&new.tls, &new.member_tls), &self.app, &self.server, &self.grpc_server)?;
         }
-        self.server.set_proxies(&new.added.proxies.trusted);
+        self.server.set_proxies(&new.proxies.trusted);
         let http = &new.http;
         self.app.live.set(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
         self.app.push.set_allow_client_ip(new.push_allow_client_ip.clone());
-        *self.app.state().alarms.notifications.settings.write() = new.added.notify.clone();
+        *self.app.alarms.notifications.settings.write() = new.notify.0.clone();
         self.server.set_limits(listener::limits(&new));
         self.grpc_server.set_limits(grpc::limits(&new));
-        self.config.take_live(new)?;
+        self.config.take_live(new);
         if found.live.contains(&settings::MEMBERS_KEY) {
             self.member_lookup.apply_members(&self.config);
         }

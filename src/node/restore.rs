@@ -14,7 +14,7 @@ use crate::model::restart::{Restart, RestoredCounts};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
-use crate::settings::{Config, JournalSettings, Parsed};
+use crate::settings::{Config, JournalSettings};
 use crate::store::{Options, RestoreReport};
 
 /// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.
@@ -96,14 +96,14 @@ pub(super) fn data_dir(config: &Config) -> Option<std::path::PathBuf> {
 
 /// Starts the journal for the committer that has just `started`, before anything changes the `registry`.
 pub(super) fn start_journal(
-    config: &Parsed,
+    config: &Config,
     registry: &Arc<Registry>,
     started: &Started,
     feed: Arc<Feed>,
     contents: Receiver<journal::Contents>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.budget().clone(), feed), &started.restored);
-    let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.added.journal;
+    let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.journal;
     let dir = data_dir(config).filter(|_| on_disk);
     Journal::start(
         journal::Options {

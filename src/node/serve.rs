@@ -27,7 +27,7 @@ use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
-use crate::settings::{Config, GrpcPort, Parsed};
+use crate::settings::{Config, GrpcPort};
 use crate::telemetry::performance::{self, Numbers};
 
 /// Maximum number of open connections to the separate port for metrics.
@@ -35,7 +35,7 @@ const METRICS_CONNECTIONS: usize = 32;
 
 /// A node whose ports are open, but which has not accepted a client yet.
 pub(crate) struct Opened {
-    pub(super) config: Parsed,
+    pub(super) config: Config,
     pub(super) app: Arc<App>,
     pub(super) server: Server,
     pub(super) grpc_server: Server,
@@ -144,7 +144,7 @@ impl Parts {
 }
 
 /// Starts the tasks that need nothing but `app`, and tells the other parts that the node serves.
-fn start_tasks(config: &Parsed, app: &Arc<App>) -> Result<()> {
+fn start_tasks(config: &Config, app: &Arc<App>) -> Result<()> {
     fitness::start(app);
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
@@ -184,7 +184,7 @@ async fn serve_metrics(main: Server, listener: TcpListener, app: Arc<App>) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(address, "metrics are served on a separate port");
     let context = app.context.clone();
-    let collect = Arc::new(move || Ok((app.actuator.collect)()? + &incidents::metrics::page(&app, None)));
+    let collect = Arc::new(move || Ok((app.actuator.collect)(&app)? + &incidents::metrics::page(&app, None)));
     let alone = Arc::new(MetricsServer { context, collect });
     let answer = move |request, _: Arc<Conn>| {
         let alone = alone.clone();
@@ -199,7 +199,7 @@ fn scheme(config: &Config) -> &'static str {
 }
 
 /// Logs what a user needs first, and then the lines for which scripts of Nacos wait.
-fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
+fn announce(listener: &TcpListener, app: &App, config: &Config) {
     let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
     // A node that listens on all addresses names the one by which others know it.
     let host =
@@ -214,7 +214,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Parsed) {
         );
     }
     accounts::warn_if_unused(app);
-    if app.state().store_settings.durability == Durability::Off {
+    if app.store_settings.durability == Durability::Off {
         tracing::warn!("the durability is off, so configurations are not kept when this node stops");
     } else {
         room::warn_if_small(app, &config.data_dir);

@@ -10,11 +10,10 @@ use super::figures::{self, NodeMetrics};
 use super::listener::{self, Sockets};
 use super::serve::Opened;
 use super::{Parts, accounts, consensus, grpc, preload, restore, tls};
-use crate::api::live::LiveSettings;
+use crate::api::accounts::outsiders::Servers;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
-use crate::api::state::NodeState;
-use crate::api::{Actuator, App, Collect, SwitchLookup, subscriptions};
+use crate::api::{App, AppParts, SwitchLookup, subscriptions};
 use crate::auth::Auth;
 use crate::cluster::driver::PendingChanges;
 use crate::cluster::members::Members;
@@ -25,15 +24,15 @@ use crate::error::Result;
 use crate::health::checks::reach::Reach;
 use crate::health::counters::HealthCounters;
 use crate::health::{self, AskPeers, Health, Inbox};
-use crate::journal;
+use crate::journal::{self, Journal};
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
 use crate::net::server::Server;
 use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
+use crate::settings::Config;
 use crate::settings::flags::StartFlags;
-use crate::settings::{Config, Parsed};
 use crate::store::Progress;
 use crate::telemetry::process::ProcessMeter;
 
@@ -41,8 +40,9 @@ use crate::telemetry::process::ProcessMeter;
 struct Restored {
     shared: SharedState,
     audience: Audience,
-    console: Arc<Console>,
-    state: Arc<NodeState>,
+    console: Console,
+    journal: Journal,
+    servers: Servers,
     auth: Auth,
 }
 
@@ -78,7 +78,6 @@ impl Parts {
         let sockets = Sockets::bind(&config)?;
         let port = listener::port(&sockets.http).unwrap_or(config.port);
         let members = self.runtime.block_on(cluster::find_members(&mut config, port))?;
-        let config = Parsed::new(config)?;
         let restored = self.restore(&config, start, members, started_ms, progress)?;
         let health = self.check_health(&config, &restored, sockets.files.checks)?;
         let cluster = self.join_cluster(&config, &restored)?;
@@ -94,7 +93,7 @@ impl Parts {
                 cluster::wait_for_comparison(cluster, config.restore.peer_wait_ms).await;
             }
             tls::apply((&config.tls, &config.member_tls), &app, &server, &grpc_server)?;
-            server.set_proxies(&config.added.proxies.trusted);
+            server.set_proxies(&config.proxies.trusted);
             let failure = preload::run(&start.preload, &app).await?.boxed();
             let http = listener::listen(sockets.http)?;
             let grpc = sockets.grpc.map(listener::listen).transpose()?;
@@ -109,7 +108,7 @@ impl Parts {
     /// Reads the stored data into a new registry, and starts the committer and the journal.
     fn restore(
         &mut self,
-        config: &Parsed,
+        config: &Config,
         start: &StartFlags,
         members: Arc<Members>,
         started_ms: u64,
@@ -140,17 +139,16 @@ impl Parts {
         drop(progress);
         let journal = restore::start_journal(config, &registry, &started, feed, contents);
         self.committer = Some((started.commit.clone(), started.thread));
-        let journal = self.journal.insert(journal?);
+        let journal = self.journal.insert(journal?).clone();
         let restart = restore::finish(config, &registry, &audience.push, &started.restored, started_ms);
-        let state = NodeState::with_journal(config, journal.clone());
-        *state.outsiders.servers.write() = accounts::servers(config)?;
-        let console = Arc::new(Console::with_state(restart, audience.console.clone(), started.stats, state.clone()));
+        let console = Console::new(restart, audience.console.clone(), started.stats);
+        let servers = accounts::servers(config)?;
         let shared = SharedState { registry, members, commit: started.commit, clock };
-        Ok(Restored { shared, audience, console, state, auth: accounts::auth(config)? })
+        Ok(Restored { shared, audience, console, journal, servers, auth: accounts::auth(config)? })
     }
 
     /// Starts the timers for beats, and the active checks, of which at most `checks` run at a time.
-    fn check_health(&mut self, config: &Parsed, restored: &Restored, checks: usize) -> Result<Arc<HealthCounters>> {
+    fn check_health(&mut self, config: &Config, restored: &Restored, checks: usize) -> Result<Arc<HealthCounters>> {
         let SharedState { registry, members, commit, clock } = restored.shared.clone();
         let naming = &config.naming;
         let peers = restored.audience.peers.clone();
@@ -160,19 +158,19 @@ impl Parts {
             is_owner: cluster::is_owner(members, registry.clone()),
             ask: (!config.standalone).then(|| -> AskPeers { Arc::new(move |key| peers.add_silent(key)) }),
         };
-        let allowed = &config.added.checks;
+        let allowed = &config.checks;
         let reach = Reach { networks: allowed.networks.clone(), allows_names: allowed.allows_names };
         let longest_ms = config.restore.max_downtime_ms;
         let isolation = (config.standalone && allowed.detects_isolation && longest_ms > 0)
             .then(|| health::isolation::Watch::new(&registry, reach.clone(), longest_ms));
-        let patience = health::Patience { away_ms: config.added.waits.member_lost_ms, isolation };
+        let patience = health::Patience { away_ms: config.waits.member_lost_ms, isolation };
         let inbox = restored.audience.health.clone();
         let health = Health::start((reach, checks), patience, registry, commit, clock, inbox, options)?;
         Ok(self.health.insert(health).counters())
     }
 
     /// Starts Raft and the replication of ephemeral instances. The result is `None` if the node runs alone.
-    fn join_cluster(&mut self, config: &Parsed, restored: &Restored) -> Result<Option<Arc<Cluster>>> {
+    fn join_cluster(&mut self, config: &Config, restored: &Restored) -> Result<Option<Arc<Cluster>>> {
         let Restored { shared, audience, console, .. } = restored;
         let report = &console.restart.report;
         let cluster = cluster::prepare(config, shared, audience.peers.clone(), report, self.runtime())?;
@@ -182,46 +180,36 @@ impl Parts {
     }
 
     /// Puts together all that the use cases work with, and the metrics of all parts.
-    fn assemble(&self, config: &Parsed, restored: Restored, around: &Surroundings, process: ProcessMeter) -> Arc<App> {
+    fn assemble(&self, config: &Config, restored: Restored, around: &Surroundings, process: ProcessMeter) -> Arc<App> {
         let SharedState { registry, members, commit, clock } = restored.shared;
-        let traffic = Arc::new(crate::console::routes::traffic());
         let metrics = Arc::new(NodeMetrics {
-            registry: registry.clone(),
-            commit: commit.clone(),
-            console: restored.console.clone(),
-            state: restored.state,
             health: around.health.clone(),
-            push: restored.audience.push.clone(),
-            traffic: traffic.clone(),
             server: around.server.clone(),
             grpc_server: around.grpc_server.clone(),
-            clock: clock.clone(),
             process,
-            settings: figures::Settings::of(config),
-            members: members.clone(),
-            cluster: around.cluster.clone(),
-            group: self.group.clone(),
             render_lock: Default::default(),
         });
-        self.runtime.spawn(erased(figures::keep_history(metrics.clone())));
-        Arc::new(App {
+        let collected = metrics.clone();
+        let parts = AppParts {
             registry,
             commit,
             clock,
-            context: config.context_path.clone(),
             members,
             cluster: around.cluster.clone(),
             consensus: self.group.clone(),
             port: around.port,
-            function_mode: config.function_mode.map(str::to_owned),
-            live: live(config),
             push: restored.audience.push,
             auth: restored.auth,
-            traffic,
-            actuator: actuator(config, metrics),
+            journal: restored.journal,
             console: restored.console,
+            traffic: crate::console::routes::traffic(),
+            collect: Arc::new(move |app| collected.page(app)),
             switch_lookup: around.switch_lookup.clone(),
-        })
+        };
+        let app = Arc::new(App::new(config, parts));
+        *app.outsiders.servers.write() = restored.servers;
+        self.runtime.spawn(erased(figures::keep_history(app.clone(), metrics)));
+        app
     }
 }
 
@@ -240,20 +228,6 @@ impl Audience {
         }
         listeners
     }
-}
-
-/// Returns the settings for the paths under `/actuator`.
-fn actuator(config: &Config, metrics: Arc<NodeMetrics>) -> Actuator {
-    let exposes = |name| config.metrics.exposes(name);
-    let collect: Collect = Arc::new(move || metrics.page());
-    Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect }
-}
-
-fn live(config: &Parsed) -> LiveSettings {
-    let http = &config.http;
-    let live = LiveSettings::new(http.cors_allow_origins.clone(), http.max_body_bytes, http.max_peer_body_bytes);
-    live.set_hosts(config.added.guards.hosts.clone());
-    live
 }
 
 fn commit_options(config: &Config, members: &Members) -> commit::Options {

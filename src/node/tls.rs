@@ -11,7 +11,7 @@ use crate::http::routes::context_of;
 use crate::net::server::Server;
 use crate::net::tls::{Protocol, Tls};
 use crate::os::task::spawn_blocking;
-use crate::settings::{MemberTlsSettings, Parsed, TlsSettings, read_tls_again};
+use crate::settings::{Config, MemberTlsSettings, TlsSettings, read_tls_again};
 
 /// The certificate and its key are read at this interval. Unlike events of the file system, this notices every way to
 /// replace them. Kubernetes, for example, changes a link to their folder.
@@ -76,7 +76,7 @@ pub(super) fn remind(settings: &TlsSettings) {
 }
 
 /// Reads the certificates and the key again, and uses them if they have changed. The properties are not read again.
-pub(super) async fn renew(config: &mut Parsed, app: &App, http: &Server, grpc: &Server) -> Result<()> {
+pub(super) async fn renew(config: &mut Config, app: &App, http: &Server, grpc: &Server) -> Result<()> {
     let (settings, home) = (config.settings.clone(), config.home.clone());
     let read = spawn_blocking(move || read_tls_again(&settings, &home)).await;
     let (mut own, between, warnings) =

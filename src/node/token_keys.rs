@@ -25,7 +25,7 @@ use crate::cluster::peer::{Bounds, Outgoing};
 use crate::model::format;
 use crate::model::member::Member;
 use crate::os::task::spawn_blocking;
-use crate::settings::Parsed;
+use crate::settings::Config;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_LOANS;
 use crate::wire::json;
@@ -87,7 +87,7 @@ fn digest(key: &[u8]) -> Vec<u8> {
 }
 
 /// Fills the keyring of a starting node.
-pub(super) fn restore(config: &Parsed, auth: &Auth) {
+pub(super) fn restore(config: &Config, auth: &Auth) {
     let (policy, dir) = (auth.policy(), &config.data_dir);
     match Stored::read(dir).filter(|_| config.has_logins()) {
         Some(stored) if stored.signer == digest(&policy.keyring.signing) => {
@@ -114,7 +114,7 @@ pub(super) fn restore(config: &Parsed, auth: &Auth) {
 }
 
 /// Lets a member accept the key in its settings even if it signs with its own, and records which key signs.
-pub(super) fn follow_settings(config: &Parsed, auth: &Auth) {
+pub(super) fn follow_settings(config: &Config, auth: &Auth) {
     if !config.has_logins() {
         return;
     }

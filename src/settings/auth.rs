@@ -114,9 +114,10 @@ pub struct AuthSettings {
 }
 
 impl AuthSettings {
-    pub(super) fn read(sources: &mut Sources, data_dir: &Path) -> Result<Self> {
+    pub(super) fn read(sources: &mut Sources, data_dir: &Path) -> Result<(Self, GuardSettings)> {
         let auth = AuthProperties::read(sources)?;
-        let GuardSettings { console, admin, .. } = GuardSettings::read(sources)?;
+        let guards = GuardSettings::read(sources)?;
+        let GuardSettings { console, admin, .. } = guards;
         if console != admin && !auth.enabled {
             let (open, key) =
                 if console { ("the API for administration", ADMIN_KEY) } else { ("the console", CONSOLE_KEY) };
@@ -145,14 +146,15 @@ impl AuthSettings {
             let text = format!("{IDENTITY_KEY} is short; whoever guesses it can change everything");
             sources.warnings.push(text);
         }
-        Ok(Self {
+        let settings = Self {
             enabled: auth.enabled,
             token_key,
             token_ttl_s: auth.token_ttl_s,
             identity,
             check_peers: auth.check_peers,
             admin_password: Some(auth.admin_password).filter(|text| !text.is_empty()).map(Secret),
-        })
+        };
+        Ok((settings, guards))
     }
 }
 

@@ -17,9 +17,9 @@ settings! {
     }
 }
 
-/// Checks the settings. A folder that can't be used stops no start, because its disk may come later.
-pub(super) fn check(sources: &mut Sources, home: &Path) -> Result<()> {
+/// Reads the settings. A folder that can't be used stops no start, because its disk may come later.
+pub(super) fn read(sources: &mut Sources, home: &Path) -> Result<BackupSettings> {
     let settings = BackupSettings::read(sources)?;
     let found = tilde::resolve_and_warn(home, Path::new(&settings.dir), &mut sources.warnings);
-    found.map(drop).map_err(|allowed| sources.refuse("nacre.backup.dir", &allowed))
+    found.map(|_| settings).map_err(|allowed| sources.refuse("nacre.backup.dir", &allowed))
 }

@@ -72,12 +72,6 @@ settings! {
     }
 }
 
-impl Default for ConfigurationSettings {
-    fn default() -> Self {
-        Self { quota_bytes: 256 << 20, history_days: 30 }
-    }
-}
-
 settings! {
     /// How the HTTP API answers.
     pub(crate) struct ApiSettings {
@@ -86,9 +80,8 @@ settings! {
 }
 
 /// The version of Nacos like which the routes below `/v1` answer.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum V1Like {
-    #[default]
     Nacos1,
     Nacos2,
 }
@@ -101,8 +94,7 @@ settings! {
         /// Interval in ms at which the store writes to the disk, if the durability is [`Durability::Interval`].
         pub(crate) interval_ms: u64 = key("nacre.store.interval-ms", "100"), whole(1, 60_000);
         /// What happens to changes while nothing can be written to disk.
-        pub(crate) on_failure: OnFailure = key("nacre.store.on-failure", "refuse"),
-            one_of(&[("refuse", OnFailure::Refuse), ("memory", OnFailure::Memory)]);
+        pub(crate) on_failure: OnFailure = key("nacre.store.on-failure", "refuse"), one_of(OnFailure::WORDS);
         /// Compaction rewrites the log of the store without outdated rows. A log with fewer bytes than this isn't
         /// compacted, unless it consists of too many files.
         pub compact_min_bytes: u64 = key("nacre.store.compact-min-bytes", "32MB"), size("0", "1024GB");

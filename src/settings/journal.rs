@@ -24,22 +24,6 @@ settings! {
     }
 }
 
-impl Default for JournalSettings {
-    fn default() -> Self {
-        Self {
-            on_disk: true,
-            retention_days: 30,
-            max_bytes: 256 << 20,
-            max_version: 2,
-            max_delay_ms: 300_000,
-            outage_ms: 30_000,
-            unstable_ms: 300_000,
-            reduced_ms: 120_000,
-            metric_services: 1_000,
-        }
-    }
-}
-
 settings! {
     /// Where notifications go, and which entries of the journal get one.
     #[derive(Default)]

@@ -8,15 +8,15 @@ use std::path::Path;
 
 use url::Url;
 
+use super::Secret;
 use super::auth::{LOGIN_SWITCHES, TYPE_KEY};
 use super::journal::console_url;
-use super::keys::{keys, live, secret, settings};
+use super::keys::{live, secret, settings};
 use super::names::canonical;
 use super::properties::Property;
 use super::sources::{Source, Sources};
 use super::tls::{Certificates, read_trusted};
 use super::value::{boolean, optional, parts, text, whole};
-use super::{Config, Secret};
 use crate::error::Result;
 use crate::model::account::{ADMIN_ROLE, is_role_name};
 
@@ -100,7 +100,7 @@ settings! {
 }
 
 /// The servers that may vouch for a user.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct OutsideSettings {
     pub(crate) ldap: Option<LdapSettings>,
     pub(crate) oidc: Option<OidcSettings>,
@@ -109,14 +109,6 @@ pub(crate) struct OutsideSettings {
 }
 
 impl OutsideSettings {
-    pub(crate) fn of(config: &Config) -> Result<Self> {
-        let sources = &mut Sources::of(&config.settings);
-        for key in keys().filter(|key| key.name == TYPE_KEY || LOGIN_SWITCHES.contains(&key.name)) {
-            sources.read(key, text)?;
-        }
-        Self::read(sources, &config.home)
-    }
-
     /// The type and the switches of logins must have been read before.
     pub(super) fn read(sources: &mut Sources, home: &Path) -> Result<Self> {
         let has_logins = LOGIN_SWITCHES.iter().any(|key| boolean(sources.text(key)) == Ok(true));

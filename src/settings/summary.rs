@@ -1,17 +1,14 @@
 //! Says in a few words what a configuration amounts to, for `--check-config` and for the start.
 
-use super::{Config, Member, NamedBy, Parsed};
+use super::{Config, Member, NamedBy};
 
 impl Config {
     /// Returns one line each about the members, the logins and TLS.
     pub fn summary(&self) -> [String; 3] {
-        let parsed = Parsed::new(self.clone());
-        let say =
-            |words: fn(&Parsed) -> String| parsed.as_ref().map_or_else(|error| format!("unknown: {error}"), words);
         [
             format!("members: {}", self.members_in_words()),
-            format!("logins: {}", say(|parsed| parsed.logins_in_words().to_owned())),
-            format!("TLS: {}", say(Parsed::tls_in_words)),
+            format!("logins: {}", self.logins_in_words()),
+            format!("TLS: {}", self.tls_in_words()),
         ]
     }
 
@@ -27,12 +24,10 @@ impl Config {
             }
         }
     }
-}
 
-impl Parsed {
     /// Says who needs a login.
     pub(crate) fn logins_in_words(&self) -> &'static str {
-        match (self.added.guards.console, self.added.guards.admin) {
+        match (self.guards.console, self.guards.admin) {
             _ if self.auth.enabled => "on",
             (true, true) => "only for the console and the API for administration, not for applications",
             (true, false) => "only for the console, not for any API",

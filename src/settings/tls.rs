@@ -17,7 +17,6 @@ use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{CertificateError, Error as TlsError, InconsistentKeys, RootCertStore};
 
-use super::Config;
 use super::keys::{live, settings};
 use super::sources::{Setting, Sources};
 use super::value::{self, boolean};
@@ -64,10 +63,6 @@ pub(crate) struct MemberTlsSettings {
 }
 
 impl MemberTlsSettings {
-    pub(super) fn of(config: &Config) -> Result<Self> {
-        Self::read(&mut Sources::of(&config.settings), &config.home, &config.tls)
-    }
-
     fn read(sources: &mut Sources, home: &Path, own: &TlsSettings) -> Result<Self> {
         let MemberTlsProperties { trust, is_required } = MemberTlsProperties::read(sources)?;
         let trusted = match trust.as_str() {

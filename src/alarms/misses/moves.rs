@@ -24,7 +24,7 @@ const TOGETHER_MS: u64 = 3_000;
 /// Returns the latest entries about the instances of a service, the newest first.
 pub(super) fn past(node: &impl Node, service: &Subject) -> Result<Vec<Entry>> {
     let instances = Subject { kind: Kind::Instance, ..service.clone() };
-    node.journal()?.read(move |database| database.latest_about(&instances, MAX_ENTRIES))
+    node.journal().read(move |database| database.latest_about(&instances, MAX_ENTRIES))
 }
 
 /// Returns the one of the `near` services to which the provider with the past `old` has moved.

@@ -72,7 +72,7 @@ impl Default for Shared {
 }
 
 fn shared(app: &App) -> &Shared {
-    &app.state().outsiders.of_directory
+    &app.outsiders.of_directory
 }
 
 /// Returns why the directory can't be used, if it can't.

@@ -38,8 +38,8 @@ pub(crate) fn follow(app: &App, config: &Config) {
     let before = stored.unwrap_or(if has_trace && decided == 0 { ALL_AREAS } else { 0 });
     let undecided = ALL_AREAS & !decided;
     // The set in memory counts too, because the file may not have been written.
-    let expected = guarded | ((before | app.state().lapse.read().expected) & undecided);
-    *app.state().lapse.write() = Lapse { undecided, expected };
+    let expected = guarded | ((before | app.lapse.read().expected) & undecided);
+    *app.lapse.write() = Lapse { undecided, expected };
     let is_worth_a_file = has_trace || expected != 0 && config.store.durability != Durability::Off;
     if is_worth_a_file
         && stored != Some(expected)
@@ -51,7 +51,7 @@ pub(crate) fn follow(app: &App, config: &Config) {
 
 /// Describes the lapse of this node, if it has one.
 pub(in crate::api) fn trouble(app: &App) -> Option<String> {
-    let Lapse { undecided, expected } = *app.state().lapse.read();
+    let Lapse { undecided, expected } = *app.lapse.read();
     let evidence = if expected & undecided != 0 {
         "was on before".to_owned()
     } else {

@@ -55,7 +55,7 @@ impl Servers {
 }
 
 pub(crate) fn servers(app: &App) -> Servers {
-    app.state().outsiders.servers.read().clone()
+    app.outsiders.servers.read().clone()
 }
 
 /// Returns the type of logins in the words of Nacos.

@@ -67,7 +67,7 @@ pub(crate) async fn finish(app: &App, flow: Flow, callback: Callback, address: I
 }
 
 fn use_up(app: &App, state: String) -> Result<()> {
-    let mut finished = app.state().outsiders.of_provider.finished.lock();
+    let mut finished = app.outsiders.of_provider.finished.lock();
     if finished.contains(&state) {
         return Err(Error::Denied("code: it has been used before; log in again".into()));
     }
@@ -82,7 +82,7 @@ async fn call<T: Send + 'static>(
     work: impl FnOnce(&Provider, &mut Trail) -> Result<T, Failure> + Send + 'static,
 ) -> Result<(T, Trail)> {
     let provider = configured(app)?;
-    let answer = app.state().outsiders.of_provider.calls.run(address, move || {
+    let answer = app.outsiders.of_provider.calls.run(address, move || {
         let mut trail = Trail::new();
         work(&provider, &mut trail).map(|result| (result, trail))
     });

@@ -70,7 +70,7 @@ impl Node for App {
             Signature { time_us: date_us(), user: Some(setting.as_str().into()), address: Ipv4Addr::LOCALHOST.into() };
         self.run_by(Command::Configuration(change), None, Some(author)).await?;
         if reason != Reason::Age {
-            self.state().given_way.history_entries.fetch_add(entries as u64, Relaxed);
+            self.given_way.history_entries.fetch_add(entries as u64, Relaxed);
         }
         tracing::info!(entries, "history of configurations was erased by {setting}");
         Ok(())

@@ -348,7 +348,7 @@ impl<'a> Promise<'a> {
         } else {
             return Ok(promise);
         };
-        app.state().given_way.publications.fetch_add(1, Ordering::Relaxed);
+        app.given_way.publications.fetch_add(1, Ordering::Relaxed);
         Err(Error::Input(why))
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     // What matters most stays within the limit. The names come last, so that the choice is the same at each scrape.
     let rank = |figures: &Figures| (figures.incident.is_none(), figures.subscribers == 0, figures.usable == 0);
     services.sort_unstable_by(|a, b| (rank(&a.1), &a.0).cmp(&(rank(&b.1), &b.0)));
-    let left_out = services.len().saturating_sub(app.state().journal_settings.metric_services);
+    let left_out = services.len().saturating_sub(app.journal_settings.metric_services);
     services.truncate(services.len() - left_out);
 
     let (mut page, subjects) =
@@ -72,7 +72,7 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
 }
 
 fn show_journal(app: &App, page: &mut Page) {
-    let (journal, notifications) = (journal::condition(app), &app.state().alarms.notifications);
+    let (journal, notifications) = (journal::condition(app), &app.alarms.notifications);
     page.gauge("nacre_journal_bytes", "Size of the journal.").count(&[], journal.bytes);
     page.gauge("nacre_journal_limit_bytes", "The journal's size limit in force.").count(&[], journal.limit_bytes);
     page.gauge("nacre_journal_healthy", "Whether the journal can be written.")

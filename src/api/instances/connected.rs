@@ -152,7 +152,7 @@ impl Connected {
         }
         let (mut instances, deadline) = (Vec::with_capacity(requests.len()), Instant::now() + FIRST_CONNECT_WAIT);
         let (node, return_ms) = (self.app.commit.time().node(), self.waits.return_ms.unwrap_or(link.return_ms));
-        let origin = Origin::new(link.ip, link.is_remote).with_interfaces(|| self.app.state().interfaces.addresses());
+        let origin = Origin::new(link.ip, link.is_remote).with_interfaces(|| self.app.interfaces.addresses());
         for request in requests {
             check_cluster_name(&request.key.cluster)?;
             let mut instance = request.described()?;
@@ -261,7 +261,7 @@ impl Connected {
 
     /// Connects to a port, if the operator allows its address.
     async fn try_port(&self, address: SocketAddr, deadline: Instant) -> Port {
-        let allowed = &self.app.state().allowed_networks;
+        let allowed = &self.app.allowed_networks;
         if !allowed.is_empty() && !is_within(allowed, address.ip()) {
             return Port::Unknown;
         }

@@ -52,7 +52,7 @@ pub(crate) fn wanted<'a>(
 ) -> Option<Arc<Service>> {
     let found = app.registry.service(namespace, name);
     if found.as_ref().is_none_or(|service| service.is_empty()) {
-        app.state().alarms.misses.note_service(&ServiceKey::new(namespace, name), asker(), admitted.user());
+        app.alarms.misses.note_service(&ServiceKey::new(namespace, name), asker(), admitted.user());
     }
     found
 }

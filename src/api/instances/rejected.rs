@@ -14,7 +14,7 @@ use crate::registry::{Service, Slot, digest};
 pub(crate) fn note(app: &App, conn: &Conn, key: InstanceKey, search: Search, reason: Rejection) {
     let Ok(key) = search.meant(&app.registry, InstanceKey { ephemeral: true, ..key }, Choice::Named) else { return };
     let origin = Origin::new(conn.peer().ip(), conn.origin().is_remote());
-    let is_own = |ip| origin.with_interfaces(|| app.state().interfaces.addresses()).may_probe(ip);
+    let is_own = |ip| origin.with_interfaces(|| app.interfaces.addresses()).may_probe(ip);
     if app.registry.find(&key).is_some() && ip_of(&key.ip).is_some_and(is_own) {
         app.registry.hearing().rejections.note(digest::of_key(&key), reason, app.clock.now_ms());
     }

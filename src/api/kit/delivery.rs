@@ -52,7 +52,7 @@ pub(crate) async fn check(app: &App, scope: &Scope) -> Result<Delivery> {
         tokio::time::sleep(CALLBACK_TIME).await;
         receipts = scope.receipts(app)?;
     }
-    let limit = match app.state().faults.now() {
+    let limit = match app.faults.now() {
         Fault::None | Fault::Fail => LIMIT,
         Fault::Slow(delay) => LIMIT + delay,
         Fault::Hang | Fault::Cut => Duration::ZERO,

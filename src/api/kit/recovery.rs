@@ -98,7 +98,7 @@ fn is_usable(instance: &Instance) -> bool {
 
 /// Notes a registration over HTTP. Unlike that of a connected client, it isn't stored apart from later updates.
 pub(in crate::api) fn note_registration(app: &App, key: InstanceKey) {
-    if let Some(roll) = app.state().roll.get()
+    if let Some(roll) = app.roll.get()
         && let subject = Subject::instance(&key)
         && let Some(instance) = find(app, &subject).filter(|_| key.ephemeral)
     {
@@ -113,7 +113,7 @@ pub(in crate::api) fn note_registration(app: &App, key: InstanceKey) {
 /// Notes a sign of life of an instance over HTTP.
 #[inline]
 pub(in crate::api) fn note_instance(app: &App, key: impl FnOnce() -> InstanceKey) {
-    if let Some(roll) = app.state().roll.get()
+    if let Some(roll) = app.roll.get()
         && let key @ InstanceKey { ephemeral: true, .. } = key()
     {
         roll.note(app, Subject::instance(&key), String::new(), u64::MAX);
@@ -123,7 +123,7 @@ pub(in crate::api) fn note_instance(app: &App, key: impl FnOnce() -> InstanceKey
 /// Notes a request for a list that names an address for pushes.
 #[inline]
 pub(in crate::api) fn note_subscriber(app: &App, service: &ServiceKey, address: impl FnOnce() -> String) {
-    if let Some(roll) = app.state().roll.get() {
+    if let Some(roll) = app.roll.get() {
         roll.note(app, Subject::subscriber(service), address(), life_ms(&app.switches()) + OVERDUE_MS);
         note_answer(app, || Subject::subscriber(service));
     }
@@ -131,8 +131,8 @@ pub(in crate::api) fn note_subscriber(app: &App, service: &ServiceKey, address: 
 
 /// Notes that a client is answered with a list or a configuration. No acknowledgement will say when that has arrived.
 pub(crate) fn note_answer(app: &App, subject: impl FnOnce() -> Subject) {
-    if let Some(roll) = app.state().roll.get()
-        && let Fault::Slow(delay) = app.state().faults.now()
+    if let Some(roll) = app.roll.get()
+        && let Fault::Slow(delay) = app.faults.now()
     {
         roll.late_answers.lock().insert(subject(), app.clock.now_ms() + delay.as_millis() as u64);
     }
@@ -140,13 +140,13 @@ pub(crate) fn note_answer(app: &App, subject: impl FnOnce() -> Subject) {
 
 /// Whether `slow` still holds back an answer about `subject`.
 pub(super) fn is_answer_late(app: &App, subject: &Subject) -> bool {
-    let due_ms = app.state().roll.get().and_then(|roll| roll.late_answers.lock().get(subject).copied());
-    matches!(app.state().faults.now(), Fault::Slow(_)) && due_ms.is_some_and(|due_ms| app.clock.now_ms() < due_ms)
+    let due_ms = app.roll.get().and_then(|roll| roll.late_answers.lock().get(subject).copied());
+    matches!(app.faults.now(), Fault::Slow(_)) && due_ms.is_some_and(|due_ms| app.clock.now_ms() < due_ms)
 }
 
 /// Notes a long poll that doesn't wait, or no longer does. Its client still listens while it reads the changed texts.
 pub(in crate::api) fn note_poll<'k>(app: &App, keys: impl Iterator<Item = &'k Key>) {
-    if let Some(roll) = app.state().roll.get() {
+    if let Some(roll) = app.roll.get() {
         keys.for_each(|key| roll.note(app, Subject::listener(key), String::new(), OVERDUE_MS));
     }
 }
@@ -159,7 +159,7 @@ pub(in crate::api) struct WaitingPoll<'a> {
 
 impl<'a> WaitingPoll<'a> {
     pub(in crate::api) fn begin<'k>(app: &'a App, keys: impl Iterator<Item = &'k Key>) -> Option<Self> {
-        let roll = app.state().roll.get()?;
+        let roll = app.roll.get()?;
         let client = format!("poll {:x}", fastrand::u64(..));
         let ties: Vec<_> = keys.map(|key| (Subject::listener(key), client.clone())).collect();
         let mut entries = roll.entries.lock();
@@ -183,7 +183,7 @@ impl Drop for WaitingPoll<'_> {
 
 /// Makes all clients unheard.
 pub(crate) fn call_roll(app: &App) {
-    let Some(roll) = app.state().roll.get() else { return };
+    let Some(roll) = app.roll.get() else { return };
     connections(app).iter().for_each(|all| all.call_roll());
     for entry in roll.entries.lock().values_mut() {
         if let Entry::Request { is_heard, .. } = entry {
@@ -201,7 +201,7 @@ pub(crate) fn ties(app: &App) -> Vec<Tie> {
 
 /// Also returns the ties of instances that were registered as unhealthy over HTTP. These may have no client at all.
 fn ties_with_unhealthy(app: &App) -> Vec<Tie> {
-    let Some(roll) = app.state().roll.get() else { return Vec::new() };
+    let Some(roll) = app.roll.get() else { return Vec::new() };
     let mut ties = connections(app).map(|all| all.ties()).unwrap_or_default();
     roll.remove_ended(app);
     let entries = roll.entries.lock().clone();
@@ -215,7 +215,7 @@ fn ties_with_unhealthy(app: &App) -> Vec<Tie> {
             ties.push(Tie { client, is_connected, is_heard, is_outdated, lack, ..Tie::new(subject) });
         }
     }
-    let is_serving = app.state().faults.now().serves();
+    let is_serving = app.faults.now().serves();
     ties.iter_mut().for_each(|tie| tie.is_heard &= is_serving);
     add_unheard_instances(app, &mut ties);
     ties.iter_mut().for_each(|tie| note_usability(app, tie));
@@ -267,7 +267,7 @@ pub(crate) fn check(app: &App, awaited: Awaited) -> Result<BTreeSet<String>> {
         return Ok(awaited.ties.iter().map(|tie| tie.subject.to_string()).collect());
     }
     connections(app).iter().for_each(|all| all.question_unheard());
-    let faults = &app.state().faults;
+    let faults = &app.faults;
     let hint =
         if faults.now().serves() && !faults.is_refusing() { "" } else { "; this node's fault lasts until `heal`" };
     Err(Error::Refused(format!("not back: {}{hint}", listed(missing.into_iter()))))

@@ -137,7 +137,7 @@ pub(super) fn holding(app: &App, key: &InstanceKey) -> Vec<Connection> {
 
 /// Returns the transport that keeps connections, if this node has one.
 pub(in crate::api) fn connections(app: &App) -> Option<Arc<dyn Connections>> {
-    app.state().connections.get().and_then(Weak::upgrade)
+    app.connections.get().and_then(Weak::upgrade)
 }
 
 fn select(app: &App, max_services: usize, keep: impl Fn(Connection) -> Option<Connection>) -> Vec<Connection> {

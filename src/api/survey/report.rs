@@ -100,7 +100,7 @@ impl Question {
             Self::Machines(wanted) => report.machines = wanted.on_this_node(app),
             Self::Load => report.load = Some(Load::of(app)),
             Self::Outages(keys) => report.sights = incidents::sights(app, keys),
-            Self::Deliveries(tokens) => report.deliveries = app.state().alarms.notifications.progress(tokens),
+            Self::Deliveries(tokens) => report.deliveries = app.alarms.notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
             Self::ListenersOfAll(keys) => {
                 report.listeners = keys.iter().flat_map(|key| listen::describe(app, Some(key), None)).collect();

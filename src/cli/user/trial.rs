@@ -16,7 +16,7 @@ use crate::outside::flow::Flow;
 use crate::outside::provider::{Callback, Provider};
 use crate::outside::{Cause, Failure, Person, Trail, listed, user_names};
 use crate::registry::Settings;
-use crate::settings::outside::{CONSOLE_URL_KEY, GROUPS_KEY, OutsideSettings};
+use crate::settings::outside::{CONSOLE_URL_KEY, GROUPS_KEY};
 use crate::settings::{self, Config};
 use crate::store::tools;
 
@@ -55,7 +55,7 @@ pub(in crate::cli) fn run(flags: &TryFlags) -> ExitCode {
 fn attempt(flags: &TryFlags) -> Result<bool> {
     let config = Config::of_home_with_logins(flags.home.clone())?;
     config.warnings.iter().for_each(|warning| say("warning", warning));
-    let outside = OutsideSettings::of(&config)?;
+    let outside = &config.outside;
     let directory = Directory::of(&outside)?;
     let provider = Provider::of(&outside)?;
     let lacks = |kind| {

@@ -59,7 +59,7 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         rate(words.pushes, delivered, rates(&samples, |sample| sample.pushes)),
         Tile {
             name: words.disk_sync,
-            note: view.app.state().store_settings.durability.as_str().to_owned(),
+            note: view.app.store_settings.durability.as_str().to_owned(),
             value: slowest_us.map_or_else(|| words.unknown.to_owned(), |us| decimal(us / 1e3)),
             unit: if slowest_us.is_some() { words.ms_p99 } else { "" },
             points: sync_times(&samples, 0.99),

@@ -16,7 +16,7 @@ use crate::model::Durability;
 use crate::telemetry::history::{Point, Span, sync_time, sync_times};
 
 pub(super) fn draw(view: &View) -> Markup {
-    let (words, settings) = (view.words, &view.app.state().store_settings);
+    let (words, settings) = (view.words, &view.app.store_settings);
     let failure = store_view(&view.app).failure;
     let is_off = settings.durability == Durability::Off;
     html! {
@@ -38,7 +38,7 @@ pub(super) fn draw(view: &View) -> Markup {
 
 fn facts(view: &View) -> Markup {
     let (words, console) = (view.words, view.console());
-    let (stats, settings, store) = (&console.store, &view.app.state().store_settings, store_view(&view.app));
+    let (stats, settings, store) = (&console.store, &view.app.store_settings, store_view(&view.app));
     let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     let rows = store.rows as u64;
     let live_bytes = rows * load(&stats.row_bytes);
@@ -55,7 +55,7 @@ fn facts(view: &View) -> Markup {
             @if batches.count() > 0 {
                 dt { (words.batching) } dd { (fill(words.rows_per_batch, &[&decimal(batches.sum as f64 / batches.count() as f64)])) }
             }
-            dt { (words.queued_writes) } dd { (fill(words.of_most, &[&number(store.queued_writes), &number(view.app.state().queue_len)])) }
+            dt { (words.queued_writes) } dd { (fill(words.of_most, &[&number(store.queued_writes), &number(view.app.queue_len)])) }
             dt { (words.failures) } dd { (number(load(&stats.failures))) }
             dt { (words.compactions) } dd { (number(load(&stats.compactions))) }
         }
@@ -65,7 +65,7 @@ fn facts(view: &View) -> Markup {
 /// Draws the facts about the room on the disk.
 fn room(view: &View, survey: &Survey) -> Markup {
     let (words, app, quota) = (view.words, &view.app, view.app.quota());
-    let given_way = &view.app.state().given_way;
+    let given_way = &view.app.given_way;
     let [entries, publications, registrations] =
         [&given_way.history_entries, &given_way.publications, &given_way.registrations]
             .map(|counter| number(counter.load(Ordering::Relaxed)));

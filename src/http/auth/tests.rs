@@ -108,7 +108,7 @@ async fn slow_requests_of_one_client_keep_nobody_from_logging_in() {
     let wait = Mutex::new(wait);
     let actuator = &mut Arc::get_mut(&mut world.app).unwrap().actuator;
     actuator.prometheus = true;
-    actuator.collect = Arc::new(move || {
+    actuator.collect = Arc::new(move |_| {
         let _ = wait.lock().recv();
         Ok(String::new())
     });

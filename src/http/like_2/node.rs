@@ -24,7 +24,7 @@ pub(in crate::http) fn state(call: &Call<'_>) -> Result<Step> {
         has_logins: app.auth.is_enabled(),
         system_type: outsiders::system_type(app),
         has_login_page: app.auth.guards(Area::Console),
-        history_days: app.state().configurations.settings.history_days,
+        history_days: app.configurations.settings.history_days,
     }))
 }
 

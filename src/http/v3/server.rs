@@ -18,7 +18,7 @@ pub(in crate::http) fn state(call: &Call<'_>) -> Result<Step> {
         ("auth_admin_request", Some(false.to_string())),
         ("console_ui_enabled", Some(true.to_string())),
         ("server_port", Some(app.port.to_string())),
-        ("config_retention_days", Some(app.state().configurations.settings.history_days.to_string())),
+        ("config_retention_days", Some(app.configurations.settings.history_days.to_string())),
     ]);
     Step::json(crate::wire::json::to_vec(&facts))
 }

@@ -2,19 +2,20 @@
 //! machine are filled with the nearest equivalent, because dashboards for Nacos also read them.
 
 use super::NodeMetrics;
+use crate::api::App;
 use crate::health::checks::params::CheckType;
 use crate::push::listeners::Census;
 use crate::telemetry::host;
 use crate::telemetry::page::Page;
 use crate::telemetry::process;
 
-pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
-    let listeners = metrics.push.listeners().census();
-    monitor(metrics, &listeners, page);
+pub(super) fn show(app: &App, metrics: &NodeMetrics, page: &mut Page) {
+    let listeners = app.push.listeners().census();
+    monitor(app, metrics, &listeners, page);
     page.gauge("nacos_config_subscriber", "Listeners of configurations: v1 for long polls, v2 for gRPC connections.")
         .count(&[("version", "v1")], listeners.long_polls)
         .count(&[("version", "v2")], listeners.connections);
-    show_process(metrics.commit.status().failures(), &metrics.process.read(), page);
+    show_process(app.commit.status().failures(), &metrics.process.read(), page);
 }
 
 /// Writes the number of failed writes and the resources that the process uses. Unknown values are left out.
@@ -28,12 +29,12 @@ pub(super) fn show_process(failures: u64, seen: &process::ProcessUsage, page: &m
     jvm(seen, page);
 }
 
-fn monitor(metrics: &NodeMetrics, listeners: &Census, page: &mut Page) {
-    let registry = &metrics.registry;
+fn monitor(app: &App, metrics: &NodeMetrics, listeners: &Census, page: &mut Page) {
+    let registry = &app.registry;
     let (services, instances) = (registry.service_count() as f64, registry.instance_count() as f64);
     let checks = |kind| metrics.health.checks_today(kind) as f64;
-    let (max_cost_ms, avg_cost_ms) = metrics.push_costs_ms();
-    let pushes = metrics.push.counters();
+    let (max_cost_ms, avg_cost_ms) = super::push_costs_ms(app);
+    let pushes = app.push.counters();
     let naming = [
         ("mysqlhealthCheck", checks(CheckType::Mysql)),
         // Nacos 2 has this spelling, and the dashboards only find this one.
@@ -44,17 +45,17 @@ fn monitor(metrics: &NodeMetrics, listeners: &Census, page: &mut Page) {
         // Old dashboards show the value `domCount`. Nacos no longer reports it, but nacre does.
         ("domCount", services),
         ("ipCount", instances),
-        ("subscriberCount", (metrics.push.subscription_count() + metrics.push.streams().count()) as f64),
+        ("subscriberCount", (app.push.subscription_count() + app.push.streams().count()) as f64),
         ("maxPushCost", max_cost_ms),
         ("avgPushCost", avg_cost_ms),
         ("totalPush", pushes.total as f64),
         // Like Nacos, count every push (a message about a changed service) as failed until it is acknowledged
         // (`spec/push.md` 5).
         ("failedPush", (pushes.given_up + pushes.awaited) as f64),
-        ("pushPendingTaskCount", metrics.push.pending_count() as f64),
-        ("leaderStatus", leader_status(metrics)),
+        ("pushPendingTaskCount", app.push.pending_count() as f64),
+        ("leaderStatus", leader_status(app)),
     ];
-    let configurations = &metrics.state.configurations;
+    let configurations = &app.configurations;
     let config = [
         ("getConfig", configurations.reads.today()),
         ("publish", configurations.publications.today()),
@@ -77,8 +78,8 @@ fn monitor(metrics: &NodeMetrics, listeners: &Census, page: &mut Page) {
 }
 
 /// Returns the number by which Nacos names a role in Raft: 1 for the leader, 2 without a leader, and otherwise 0.
-fn leader_status(metrics: &NodeMetrics) -> f64 {
-    match &metrics.group {
+fn leader_status(app: &App) -> f64 {
+    match &app.consensus {
         Some(group) if !group.has_leader() => 2.0,
         Some(group) if group.state().is_some_and(|state| state.is_leader) => 1.0,
         _ => 0.0,

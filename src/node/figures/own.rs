@@ -1,7 +1,7 @@
 //! Writes the metrics that only nacre has. Their names begin with `nacre_`.
 
 use super::{NodeMetrics, count_instances, flag, load};
-use crate::api::room::Quota;
+use crate::api::App;
 use crate::cluster::Cluster;
 use crate::cluster::figures::Calls;
 use crate::health::checks::params::CheckType;
@@ -16,35 +16,36 @@ use crate::wire::member::state_word;
 /// Histograms measure time in microseconds, but Prometheus expects seconds. So the values are divided by this number.
 const MICROS: f64 = 1e6;
 
-pub(super) fn show(metrics: &NodeMetrics, page: &mut Page) {
+pub(super) fn show(app: &App, metrics: &NodeMetrics, page: &mut Page) {
     let level = format::KNOWN.to_string();
     let build = [("version", VERSION), ("nacos", NACOS_VERSION), ("commit", COMMIT), ("format_level", &level)];
     page.gauge("nacre_build_info", "The release of nacre, and the version of Nacos that it reports to clients.")
         .put(&build, 1.0);
-    let is_fit = metrics.state.unfit.read().is_none() && metrics.commit.status().failure().is_none();
+    let is_fit = app.unfit.read().is_none() && app.commit.status().failure().is_none();
     page.gauge("nacre_fit", "1 while the node is ready to serve clients, otherwise 0.").put(&[], flag(is_fit));
-    store(metrics, page);
-    disk(metrics, page);
-    restore(metrics, page);
-    backups(metrics, page);
-    commit(metrics, page);
+    store(app, page);
+    disk(app, page);
+    restore(app, page);
+    backups(app, page);
+    commit(app, page);
     http(metrics, page);
-    grpc(metrics, page);
-    push(metrics, page);
-    health(metrics, page);
-    registry(metrics, page);
-    configurations(metrics, page);
-    cluster(metrics, page);
-    raft(metrics, page);
+    grpc(app, metrics, page);
+    push(app, page);
+    health(app, metrics, page);
+    registry(app, page);
+    configurations(app, page);
+    cluster(app, page);
+    raft(app, page);
 }
 
-fn store(metrics: &NodeMetrics, page: &mut Page) {
-    let (stats, settings) = (&metrics.console.store, &metrics.settings);
-    let info: &[(&str, &str)] = &[("durability", settings.durability), ("on_failure", settings.on_failure)];
+fn store(app: &App, page: &mut Page) {
+    let (stats, settings) = (&app.console.store, &app.store_settings);
+    let info: &[(&str, &str)] =
+        &[("durability", settings.durability.as_str()), ("on_failure", settings.on_failure.as_str())];
     page.gauge("nacre_store_info", "Settings of the store.").put(info, 1.0);
-    let healthy = metrics.commit.status().failure().is_none();
+    let healthy = app.commit.status().failure().is_none();
     page.gauge("nacre_store_healthy", "1 while the store accepts writes, otherwise 0.").put(&[], flag(healthy));
-    let rows = metrics.registry.row_count() as u64;
+    let rows = app.registry.row_count() as u64;
     page.gauge("nacre_store_rows", "Live rows in the store.").count(&[], rows);
     page.gauge("nacre_store_live_bytes", "Approximate size of the live rows.")
         .count(&[], rows * load(&stats.row_bytes));
@@ -65,8 +66,8 @@ fn store(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], load(&stats.rebuilds));
 }
 
-fn disk(metrics: &NodeMetrics, page: &mut Page) {
-    let (budget, given_way) = (metrics.commit.budget(), &metrics.state.given_way);
+fn disk(app: &App, page: &mut Page) {
+    let (budget, given_way) = (app.commit.budget(), &app.given_way);
     let survey = budget.survey().unwrap_or_default();
     page.gauge("nacre_disk_capacity_bytes", "The node's own files plus the free space.").count(&[], survey.capacity());
     page.gauge("nacre_disk_used_bytes", "Size of the node's files, by kind: data, or damaged-* files.")
@@ -84,10 +85,10 @@ fn disk(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[("what", "registrations")], load(&given_way.registrations));
 }
 
-fn configurations(metrics: &NodeMetrics, page: &mut Page) {
-    let (table, listeners) = (metrics.registry.configurations(), metrics.push.listeners());
-    let (usage, setting) = (table.usage(), metrics.state.configurations.settings.quota_bytes);
-    let quota = Quota::new(&metrics.state, metrics.commit.budget()).bytes;
+fn configurations(app: &App, page: &mut Page) {
+    let (table, listeners) = (app.registry.configurations(), app.push.listeners());
+    let (usage, setting) = (table.usage(), app.configurations.settings.quota_bytes);
+    let quota = app.quota().bytes;
     page.gauge("nacre_configurations", "Configurations, beta releases, other gray releases and history entries.")
         .count(&[("kind", "current")], usage.current as u64)
         .count(&[("kind", "beta")], usage.betas as u64)
@@ -108,8 +109,8 @@ fn configurations(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], load(&listeners.notifications));
 }
 
-fn backups(metrics: &NodeMetrics, page: &mut Page) {
-    let Some(timer) = metrics.state.backups.timer.get() else { return };
+fn backups(app: &App, page: &mut Page) {
+    let Some(timer) = app.backups.timer.get() else { return };
     let report = timer.report();
     let (date_ms, bytes) = report.latest.unwrap_or_default();
     page.gauge("nacre_backup_healthy", "0 while a backup has failed or is overdue, otherwise 1.")
@@ -127,8 +128,8 @@ fn backups(metrics: &NodeMetrics, page: &mut Page) {
     page.gauge("nacre_backup_files", "Backups of this data directory that are kept.").count(&[], report.kept as u64);
 }
 
-fn restore(metrics: &NodeMetrics, page: &mut Page) {
-    let report = metrics.console.restart.current_report();
+fn restore(app: &App, page: &mut Page) {
+    let report = app.console.restart.current_report();
     page.gauge("nacre_restore_rows", "Rows that the last start restored.").count(&[], report.rows);
     page.gauge("nacre_restore_bytes", "Size of the rows that the last start read from the store.")
         .count(&[], report.bytes);
@@ -143,11 +144,11 @@ fn restore(metrics: &NodeMetrics, page: &mut Page) {
     }
 }
 
-fn commit(metrics: &NodeMetrics, page: &mut Page) {
-    let status = metrics.commit.status();
+fn commit(app: &App, page: &mut Page) {
+    let status = app.commit.status();
     page.gauge("nacre_commit_queue_length", "Writes that wait in the queue.").count(&[], status.queue_len());
     page.gauge("nacre_commit_queue_capacity", "Largest number of writes in the queue.")
-        .count(&[], metrics.settings.queue_len as u64);
+        .count(&[], app.queue_len as u64);
     page.counter("nacre_commit_refused_total", "Writes that were refused because the queue was full.")
         .count(&[], status.refused());
     let mut commands = page.counter("nacre_commit_commands_total", "Writes by kind and result.");
@@ -177,22 +178,21 @@ fn http(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], stats.refused);
 }
 
-fn grpc(metrics: &NodeMetrics, page: &mut Page) {
+fn grpc(app: &App, metrics: &NodeMetrics, page: &mut Page) {
     let stats = metrics.grpc_server.stats();
     page.gauge("nacre_grpc_connections", "Open connections of clients that use gRPC.").count(&[], stats.open as u64);
     page.counter("nacre_grpc_connections_accepted_total", "Connections accepted for gRPC.").count(&[], stats.accepted);
     page.gauge("nacre_grpc_subscriptions", "Current subscriptions of clients that use gRPC.")
-        .count(&[], metrics.push.streams().count() as u64);
+        .count(&[], app.push.streams().count() as u64);
 }
 
-fn push(metrics: &NodeMetrics, page: &mut Page) {
-    let counters = metrics.push.counters();
+fn push(app: &App, page: &mut Page) {
+    let counters = app.push.counters();
     page.gauge("nacre_push_subscriptions", "Current subscriptions to pushes by UDP.")
         .count(&[], counters.subscriptions);
     page.counter("nacre_push_subscriptions_refused_total", "Subscriptions refused because of a limit.")
         .count(&[], counters.refused);
-    page.gauge("nacre_push_services", "Services with subscriptions.")
-        .count(&[], metrics.push.services_subscribed() as u64);
+    page.gauge("nacre_push_services", "Services with subscriptions.").count(&[], app.push.services_subscribed() as u64);
     page.counter("nacre_push_total", "Pushes to single subscribers since midnight, UDP retries not counted.")
         .count(&[], counters.total);
     page.counter("nacre_push_failed_total", "Pushes since midnight that were never acknowledged.")
@@ -200,8 +200,8 @@ fn push(metrics: &NodeMetrics, page: &mut Page) {
     page.gauge("nacre_push_awaited", "Pushes that are waiting for their acknowledgement.").count(&[], counters.awaited);
 }
 
-fn health(metrics: &NodeMetrics, page: &mut Page) {
-    let commands = metrics.commit.status().commands();
+fn health(app: &App, metrics: &NodeMetrics, page: &mut Page) {
+    let commands = app.commit.status().commands();
     let mut verdicts = page.counter(
         "nacre_expiry_instances_total",
         "Instances whose health changed because of heartbeats or their absence.",
@@ -213,7 +213,7 @@ fn health(metrics: &NodeMetrics, page: &mut Page) {
     drop(verdicts);
     page.counter("nacre_paused_seconds_total", "Time during which the process was suspended or got no CPU time.")
         .put(&[], metrics.health.paused_ms() as f64 / 1e3);
-    let (known, unknown) = metrics.traffic.beats();
+    let (known, unknown) = app.traffic.beats();
     page.counter("nacre_beats_total", "Heartbeats by the code in their answer. 20404 means an unknown instance.")
         .count(&[("code", "10200")], known)
         .count(&[("code", "20404")], unknown);
@@ -225,9 +225,9 @@ fn health(metrics: &NodeMetrics, page: &mut Page) {
     }
 }
 
-fn registry(metrics: &NodeMetrics, page: &mut Page) {
-    let counts = count_instances(&metrics.registry);
-    page.gauge("nacre_services", "Number of services.").count(&[], metrics.registry.service_count() as u64);
+fn registry(app: &App, page: &mut Page) {
+    let counts = count_instances(&app.registry);
+    page.gauge("nacre_services", "Number of services.").count(&[], app.registry.service_count() as u64);
     let mut instances = page.gauge("nacre_instances", "Number of instances by type and health.");
     for (ephemeral, [healthy, unhealthy]) in [("true", counts.ephemeral), ("false", counts.persistent)] {
         instances.count(&[("ephemeral", ephemeral), ("healthy", "true")], healthy);
@@ -235,9 +235,9 @@ fn registry(metrics: &NodeMetrics, page: &mut Page) {
     }
 }
 
-fn cluster(metrics: &NodeMetrics, page: &mut Page) {
-    members(metrics, page);
-    let Some(cluster) = &metrics.cluster else { return };
+fn cluster(app: &App, page: &mut Page) {
+    members(app, page);
+    let Some(cluster) = &app.cluster else { return };
     page.gauge("nacre_cluster_ready", "1 when this node has compared its data with the other members, otherwise 0.")
         .put(&[], flag(cluster.has_started()));
     waiting(cluster, page);
@@ -256,8 +256,8 @@ fn cluster(metrics: &NodeMetrics, page: &mut Page) {
     });
 }
 
-fn raft(metrics: &NodeMetrics, page: &mut Page) {
-    let Some(group) = &metrics.group else { return };
+fn raft(app: &App, page: &mut Page) {
+    let Some(group) = &app.consensus else { return };
     let proposals = group.proposals();
     let mut family =
         page.counter("nacre_raft_proposals_total", "Writes that this node has proposed to the Raft group, by result.");
@@ -287,8 +287,8 @@ fn raft(metrics: &NodeMetrics, page: &mut Page) {
         .count(&[], state.snapshot.unwrap_or_default());
 }
 
-fn members(metrics: &NodeMetrics, page: &mut Page) {
-    let members = metrics.members.all();
+fn members(app: &App, page: &mut Page) {
+    let members = app.members.all();
     let mut family = page
         .gauge("nacre_cluster_members", "Members of the cluster by the state that this node sees, itself included.");
     for state in [State::Up, State::Suspicious, State::Down] {

@@ -17,15 +17,15 @@ use super::*;
 use crate::api::incidents;
 use crate::backup;
 use crate::cluster::message::Failure;
-use crate::consensus::{Options, Transport};
+use crate::consensus::{Consensus, Options, Transport};
 use crate::http::world::World;
 use crate::model::Durability;
 use crate::model::command::Command;
 use crate::model::restart::{Restart, RestoreReport};
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::net::server::Limits;
+use crate::settings;
 use crate::settings::generated::{cell, check_guide, code_list, table_head, with_part};
-use crate::settings::{self, Flags};
 use crate::telemetry::process::ProcessUsage;
 
 /// What the page of metrics says about one of them.
@@ -45,43 +45,24 @@ impl Transport for Unplugged {
     }
 }
 
-/// Returns the metrics of a member of a cluster that has been restarted.
-async fn member(world: &World) -> NodeMetrics {
-    let (app, config) = (&world.app, Config::load(&Flags::default(), []).unwrap());
+/// Returns a member of a cluster that has been restarted, and makes backups.
+async fn member() -> World {
+    let mut world = World::of_three();
+    let app = Arc::get_mut(&mut world.app).unwrap();
     let report = RestoreReport { downtime_ms: Some(1), ..RestoreReport::default() };
-    let restart = Restart::new(report, <_>::default(), 1);
-    let state = NodeState::new(&config, None);
+    app.console.restart = Restart::new(report, <_>::default(), 1);
     let backups = backup::Options { dir: "".into(), data_dir: None, every_ms: 1, keep: 1 };
-    state.backups.timer.get_or_init(|| backup::Timer::new(backups, app.clock.clone()));
-    let console = Console::with_state(restart, app.console.events.clone(), app.console.store.clone(), state.clone());
+    app.backups.timer.get_or_init(|| backup::Timer::new(backups, app.clock.clone()));
     let options = Options { durability: Durability::Off, ..Options::new("") };
     let (apply, network) = (Arc::new(app.commit.clone()), Arc::new(Unplugged));
-    let group = Consensus::start(Arc::default(), options, apply, app.registry.clone(), app.members.clone(), network)
-        .await
-        .unwrap();
-    NodeMetrics {
-        registry: app.registry.clone(),
-        commit: app.commit.clone(),
-        console: Arc::new(console),
-        state,
-        health: Arc::default(),
-        push: app.push.clone(),
-        traffic: app.traffic.clone(),
-        server: Server::alone(Limits::default()),
-        grpc_server: Server::alone(Limits::default()),
-        clock: app.clock.clone(),
-        process: ProcessMeter::start(),
-        settings: Settings::of(&config),
-        members: app.members.clone(),
-        cluster: app.cluster.clone(),
-        group,
-        render_lock: Mutex::default(),
-    }
+    let group = Consensus::start(Arc::default(), options, apply, app.registry.clone(), app.members.clone(), network);
+    app.consensus = group.await.unwrap();
+    world
 }
 
 /// Returns a page with a value for every metric. Some metrics are on it twice.
 async fn full_page() -> String {
-    let world = World::of_three();
+    let world = member().await;
     let service = ServiceKey::new("public", "g@@s");
     let key = InstanceKey { service, cluster: "c".into(), ip: "10.0.0.1".into(), port: 80, ephemeral: true };
     world.app.commit.run(Command::Register(key, Instance::default())).await.unwrap();
@@ -100,7 +81,14 @@ async fn full_page() -> String {
     };
     let mut process = Page::default();
     nacos::show_process(1, &usage, &mut process);
-    [member(&world).await.page().unwrap(), incidents::metrics::page(&world.app, None), process.text()].concat()
+    let metrics = NodeMetrics {
+        health: Arc::default(),
+        server: Server::alone(Limits::default()),
+        grpc_server: Server::alone(Limits::default()),
+        process: ProcessMeter::start(),
+        render_lock: Mutex::default(),
+    };
+    [metrics.page(&world.app).unwrap(), incidents::metrics::page(&world.app, None), process.text()].concat()
 }
 
 fn parse(page: &str) -> BTreeMap<&str, Metric<'_>> {

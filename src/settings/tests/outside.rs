@@ -1,7 +1,6 @@
 //! Tests of the settings for LDAP and OpenID Connect.
 
 use super::*;
-use crate::settings::outside::OutsideSettings;
 
 const ON: &str = "nacos.core.auth.enabled=true\nnacos.core.auth.system.type=LDAP,oidc\n\
     nacos.core.auth.plugin.oidc.issuer-uri=https://a\nnacos.core.auth.plugin.oidc.client-id=nacre\n";
@@ -14,7 +13,7 @@ fn the_account_and_the_pattern_of_nacos_are_told_apart_in_any_order() {
     let read = |lines: &[&str]| {
         let config = load(&format!("{ON}{}", lines.concat())).unwrap();
         assert_eq!(config.warnings, [""; 0]);
-        OutsideSettings::of(&config).unwrap().ldap.unwrap()
+        config.outside.ldap.unwrap()
     };
     for ldap in [read(&[account, pattern]), read(&[pattern, account])] {
         assert_eq!((&*ldap.reader, &ldap.pattern), ("cn=reader,dc=example,dc=org", &None));
@@ -55,7 +54,7 @@ fn a_second_userdn_only_names_the_account_if_there_is_no_other() {
     for (first, reader) in [("nacos.core.auth.ldap.userDn=cn=a", "cn=a"), ("", "cn=b")] {
         let config =
             load(&format!("{ON}{first}\nnacos.core.auth.ldap.userdn=cn=b\nnacos.core.auth.ldap.password=x")).unwrap();
-        assert_eq!(OutsideSettings::of(&config).unwrap().ldap.unwrap().reader, reader);
+        assert_eq!(config.outside.ldap.unwrap().reader, reader);
         assert_eq!(config.warnings.is_empty(), first.is_empty());
     }
 }
