@@ -26,8 +26,8 @@
 //!
 //! ```
 //! # use std::sync::Arc;
-//! # use nacre::model::{Instance, InstanceKey, ServiceKey, clock::AwakeClock, command::Command};
-//! # use nacre::{commit, registry::Registry, store};
+//! # use nacre::internals::model::{AwakeClock, Command, Instance, InstanceKey, ServiceKey};
+//! # use nacre::internals::{commit, registry::Registry, store};
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let folder = tempfile::tempdir()?;
@@ -345,7 +345,7 @@ pub fn start(
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
     let followers = Followers { listeners, feed: None, read_restored: Box::new(|_| {}) };
-    start_feeding(registry, clock, options, Ephemeral::Restore, followers, progress)
+    start_with_followers(registry, clock, options, Ephemeral::Restore, followers, progress)
         .inspect(|started| started.commit.end_downtime())
 }
 
@@ -359,7 +359,7 @@ pub(crate) struct Followers {
 }
 
 /// Like [`start`], but with all kinds of followers, and the caller has to [end the downtime](Commit::end_downtime).
-pub(crate) fn start_feeding(
+pub(crate) fn start_with_followers(
     registry: Arc<Registry>,
     clock: AwakeClock,
     options: Options,
@@ -505,11 +505,9 @@ impl Committer {
                 self.deferred = Some(Message::Request(request));
                 break;
             }
-            let visible = Visible::of(&request, &self.registry, &batch.next_ids);
-            let resolved = resolve::resolve(visible, &request.command, request.stamp, self.clock.now_ms());
+            let cluster_time = Stamp { time_us: self.time.now_us(), node: self.time.node() };
+            batch.add(*request, &self.registry, cluster_time, self.clock.now_ms());
             self.status.count_taken();
-            let follower = stamp::follower(&request, &self.time);
-            batch.push(*request, resolved, follower, &self.registry);
             if batch.row_count() < self.options.batch_rows {
                 match self.requests.try_recv() {
                     Ok(Message::Request(request)) => next = Some(request),

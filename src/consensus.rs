@@ -359,17 +359,18 @@ impl Consensus {
     }
 
     /// Handles a message from another member of the Raft group. `body` is the body of the HTTP request, and the result
-    /// is the body of the response. `is_old` says whether the message has waited through a pause of this node. Its
-    /// command is then neither appended nor sent on to the next leader, because its client may have given up.
+    /// is the body of the response. `has_client_given_up` says whether the message has waited through a pause of this
+    /// node, so that its client may have gone elsewhere. Its command is then neither appended nor sent on to the next leader.
     ///
     /// # Errors
     /// [`Error::Input`] if the body is not a valid message.
-    pub(crate) async fn handle_message(&self, body: &[u8], is_old: impl Fn() -> bool) -> Result<Bytes> {
+    pub(crate) async fn handle_message(&self, body: &[u8], has_client_given_up: impl Fn() -> bool) -> Result<Bytes> {
         let envelope = Envelope::decode(body)?;
         let is_command = matches!(envelope.request, Request::Propose(_));
-        let answer = if is_command && is_old() { None } else { Some(self.answer(envelope).await) };
+        let answer = if is_command && has_client_given_up() { None } else { Some(self.answer(envelope).await) };
         // The pause may also have come while the command was under way.
-        let answer = answer.filter(|answer| matches!(answer, Response::Agreed(..)) || !(is_command && is_old()));
+        let answer =
+            answer.filter(|answer| matches!(answer, Response::Agreed(..)) || !(is_command && has_client_given_up()));
         let answer = answer.unwrap_or_else(|| Response::Undecided("the leader was paused".to_owned()));
         answer.encode()
     }

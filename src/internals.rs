@@ -34,7 +34,7 @@ pub mod commit {
 
     /// The write path without a disk or a thread.
     pub mod direct {
-        pub use crate::commit::direct::{Done, carry_out, carry_out_agreed, restore};
+        pub use crate::commit::direct::{Done, carry_out, carry_out_agreed, carry_out_at, restore};
     }
 }
 

@@ -308,14 +308,16 @@ impl App {
     pub(super) fn own_unready(&self) -> Option<String> {
         let (status, obstacle) = self.status_and_obstacle(&self.registry.settings().switches());
         let unfit = self.unfit().map(|unfit| unfit.trouble.to_string());
-        unfit.or_else(|| obstacle.filter(|_| !status.allows(true)).or_else(|| self.lack_in_group()).map(str::to_owned))
+        unfit.or_else(|| {
+            obstacle.filter(|_| !status.allows(true)).or_else(|| self.why_no_help_to_group()).map(str::to_owned)
+        })
     }
 
     /// Returns why this node is no help to its Raft group. An operator who has set `nacos.standalone` doesn't want it to be.
-    pub(super) fn lack_in_group(&self) -> Option<&'static str> {
+    pub(super) fn why_no_help_to_group(&self) -> Option<&'static str> {
         let group = self.consensus.as_ref().filter(|_| !self.is_alone_on_purpose)?;
         let stranded = "this data folder is a member's, but no other member is listed; list them, or see `nacre store go-on-alone`";
-        group.is_stranded().then_some(stranded).or_else(|| group.lack())
+        group.is_stranded().then_some(stranded).or_else(|| group.why_unreliable())
     }
 
     /// Returns why this node can't serve clients yet, for example because it has no data from the other members.

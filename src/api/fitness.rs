@@ -53,7 +53,7 @@ impl App {
     /// Like [`unready`](Self::unready), but an unfit member counts as ready if it knows of no better one.
     pub(crate) fn unready_as_last_resort(&self) -> Option<String> {
         let is_needed = |unfit: Unfit| !unfit.has_better && unfit.trouble != Trouble::Starting;
-        let is_of_no_use = self.obstacle().or_else(|| self.lack_in_group()).is_some();
+        let is_of_no_use = self.obstacle().or_else(|| self.why_no_help_to_group()).is_some();
         let own = self.own_unready().filter(|_| is_of_no_use || !self.unfit().is_some_and(is_needed));
         own.or_else(|| self.missing_set_up())
     }

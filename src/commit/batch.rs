@@ -10,12 +10,13 @@ use super::feed::{Deed, Recorder};
 use super::footprint::Footprint;
 use super::ids::NextIds;
 use super::logging;
-use super::resolve::{Resolved, Source, Step};
+use super::resolve::{Resolved, Source, Step, Visible, resolve};
 use super::status::{self, Status};
 use super::{Request, Waiter};
 use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::command::{Cause, Command, Outcome, SwitchChange};
+use crate::model::fact::Stamp;
 use crate::model::settings::{Setting, SettingKey};
 use crate::registry::{Change, Registry};
 use crate::store::{Store, StoreError};
@@ -113,7 +114,7 @@ fn is_for_memory(command: &Command) -> bool {
 ///
 /// If no heartbeat has arrived, this function marks the instance in memory. A heartbeat that arrives during the write
 /// to disk finds this mark. It then makes the instance healthy again, or the client has to register the instance again.
-fn decide(step: &Step) -> bool {
+fn confirm_removal(step: &Step) -> bool {
     match step {
         Step::Row { found, source: Source::Silence { last_beat_ms }, .. } => {
             found.slot.as_ref().is_none_or(|slot| slot.decide_removal(*last_beat_ms))
@@ -138,23 +139,31 @@ impl Batch {
         !self.entries.is_empty() && self.footprint.conflicts_with(command)
     }
 
-    /// Adds a command to the batch. `resolved` holds the steps that carry out the command, or an error if it is not
-    /// possible. The request may be a [follower](super::stamp::follower).
+    /// Finds the steps that carry out `request`, and adds them to the batch. `cluster_time` is what this node's cluster
+    /// clock shows, and `now_ms` its `AwakeClock`.
+    pub(super) fn add(&mut self, request: Request, registry: &Registry, cluster_time: Stamp, now_ms: u64) {
+        let visible = Visible::of(&request, registry, &self.next_ids);
+        let resolved = resolve(visible, &request.command, request.stamp, now_ms);
+        self.push(request, resolved, cluster_time, registry);
+    }
+
+    /// Adds a command whose steps are known. `resolved` is an error if the command is not possible.
     pub(super) fn push(
         &mut self,
         request: Request,
         resolved: Result<Resolved>,
-        follower: Option<u32>,
+        cluster_time: Stamp,
         registry: &Registry,
     ) {
+        let updater = super::stamp::node_of_fresh_update(&request, cluster_time);
         let Request { command, stamp, waiter, agreed, author } = request;
         self.footprint.add(&command);
         let cause = Cause::from(&command);
         let Resolved { mut steps, outcome } =
             resolved.unwrap_or_else(|error| Resolved { steps: Vec::new(), outcome: Err(error) });
-        steps.retain(decide);
+        steps.retain(confirm_removal);
         let request = agreed.is_none().then_some(stamp);
-        steps.retain_mut(|step| super::stamp::stamp(step, request, follower, registry));
+        steps.retain_mut(|step| super::stamp::stamp(step, request, updater, registry));
         steps.iter().for_each(|step| self.next_ids.note(step));
         let entry = Entry {
             name: status::name(&command),
@@ -174,6 +183,11 @@ impl Batch {
             self.position =
                 Some(Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(position)))));
         }
+    }
+
+    /// Returns the outcome that the last command has if its rows are stored.
+    pub(super) fn last_outcome(&self) -> Result<Outcome> {
+        self.entries.last().map_or(Ok(Outcome::Done), |entry| entry.outcome.clone())
     }
 
     /// Returns the number of commands.

@@ -3,10 +3,9 @@
 
 use super::batch::{Batch, Stored};
 use super::feed::Recorder;
-use super::resolve::{self, Visible};
 use super::status::Status;
 use super::{Request, restore};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::model::Row;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
@@ -22,29 +21,39 @@ pub struct Done {
     pub outcome: Result<Outcome>,
 }
 
-/// Carries out `command` when the `AwakeClock` shows `now_ms`.
+/// Carries out `command` as soon as it has got its `stamp`, when the `AwakeClock` shows `now_ms`.
 pub fn carry_out(registry: &Registry, command: Command, stamp: Stamp, now_ms: u64) -> Done {
-    run(registry, Request::new(command, stamp), now_ms, None)
+    carry_out_at(registry, command, stamp, stamp, now_ms)
+}
+
+/// Carries out a command that may have waited. `cluster_time` is what the node's cluster clock shows by now.
+pub fn carry_out_at(registry: &Registry, command: Command, stamp: Stamp, cluster_time: Stamp, now_ms: u64) -> Done {
+    run(registry, Request::new(command, stamp), cluster_time, now_ms, None)
 }
 
 /// Carries out `command` as an entry of the Raft log.
 pub fn carry_out_agreed(registry: &Registry, command: Command, now_ms: u64) -> Done {
-    run(registry, Request { agreed: Some("null".into()), ..Request::new(command, Stamp::default()) }, now_ms, None)
+    let request = Request { agreed: Some("null".into()), ..Request::new(command, Stamp::default()) };
+    run(registry, request, Stamp::default(), now_ms, None)
 }
 
 /// Carries out `command` while all clocks show `now_ms`, and tells the `feed`.
 #[cfg(test)]
 pub(crate) fn carry_out_into(feed: &super::feed::Feed, registry: &Registry, command: Command, now_ms: u64) -> Done {
     let stamp = Stamp { time_us: now_ms * 1_000, node: 1 };
-    run(registry, Request::new(command, stamp), now_ms, Some(feed.recorder_at(now_ms)))
+    run(registry, Request::new(command, stamp), stamp, now_ms, Some(feed.recorder_at(now_ms)))
 }
 
-fn run(registry: &Registry, request: Request, now_ms: u64, recorder: Option<Recorder<'_>>) -> Done {
+fn run(
+    registry: &Registry,
+    request: Request,
+    cluster_time: Stamp,
+    now_ms: u64,
+    recorder: Option<Recorder<'_>>,
+) -> Done {
     let mut batch = Batch::default();
-    let visible = Visible::of(&request, registry, &batch.next_ids);
-    let resolved = resolve::resolve(visible, &request.command, request.stamp, now_ms);
-    let outcome = resolved.as_ref().map_err(Error::clone).and_then(|resolved| resolved.outcome.clone());
-    batch.push(request, resolved, None, registry);
+    batch.add(request, registry, cluster_time, now_ms);
+    let outcome = batch.last_outcome();
     let rows = batch.rows().cloned().collect();
     let changes = batch.apply(registry, now_ms, &Stored::Yes, &Status::default(), recorder).changes;
     Done { rows, changes, outcome }

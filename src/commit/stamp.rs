@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use super::Request;
 use super::resolve::{Source, Step};
-use super::{ClusterTime, Request};
 use crate::model::fact::{Stamp, Version};
 use crate::model::{Instance, InstanceKey, Row};
 use crate::registry::{Lookup, Registry};
@@ -15,9 +15,10 @@ const FRESH_US: u64 = 1_000_000;
 /// Returns the number of this node if `request` is a fresh update of some properties. Two requests can reach the committer
 /// in another order than that of their stamps. Such an update then goes on top of the later change, or it would be
 /// acknowledged and lost. An older one doesn't, because it may be a late copy of one that another member has carried out.
-pub(super) fn follower(request: &Request, time: &ClusterTime) -> Option<u32> {
+pub(super) fn node_of_fresh_update(request: &Request, cluster_time: Stamp) -> Option<u32> {
     let is_partial = request.agreed.is_none() && request.command.is_partial();
-    (is_partial && time.now_us().abs_diff(request.stamp.time_us) < FRESH_US).then(|| time.node())
+    let is_fresh = cluster_time.time_us.abs_diff(request.stamp.time_us) < FRESH_US;
+    if is_partial && is_fresh { Some(cluster_time.node) } else { None }
 }
 
 /// Sets the version of an ephemeral instance before its row is stored. Returns `false` if the node already knows a
@@ -25,11 +26,11 @@ pub(super) fn follower(request: &Request, time: &ClusterTime) -> Option<u32> {
 ///
 /// `stamp` says when and where the client's request arrived. It is `None` for a command from the Raft log. Every node
 /// carries out such a command by itself, and all nodes must give the instance the same version. So they derive the new
-/// version from the previous one. `follower` comes from [`follower`].
+/// version from the previous one. `updater` comes from [`node_of_fresh_update`].
 ///
 /// In a cluster, the row of a removed instance is not deleted but replaced by a tombstone, which says that the instance
 /// was removed. Otherwise an outdated copy on another node could bring the instance back.
-pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, follower: Option<u32>, registry: &Registry) -> bool {
+pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, updater: Option<u32>, registry: &Registry) -> bool {
     let Step::Row { row: Row::Instance(key, instance), found, source } = step else { return true };
     if !key.ephemeral || matches!(source, Source::Peer { .. }) {
         return true;
@@ -45,7 +46,7 @@ pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, follower: Option<u32>
         *instance = expired.map(|known| Arc::new(Instance { version: before.flipped(), ..(*known).clone() }));
         return true;
     }
-    let stamp = match (stamp, follower) {
+    let stamp = match (stamp, updater) {
         // The present time would overtake the requests that wait in the queue, and they would be lost instead.
         (Some(stamp), Some(node)) if stamp < before.stamp => Stamp { node, ..before.stamp.successor() },
         (stamp, _) => stamp.unwrap_or_else(|| before.stamp.successor()),

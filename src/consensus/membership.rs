@@ -136,7 +136,7 @@ impl Upkeep {
 
 impl Consensus {
     /// Returns why the group could not rely on this node if it lost another one.
-    pub(crate) fn lack(&self) -> Option<&'static str> {
+    pub(crate) fn why_unreliable(&self) -> Option<&'static str> {
         let inner = &self.inner;
         let votes = inner.running.try_read().is_ok_and(|running| {
             let group = running.raft.metrics().borrow().membership_config.clone();

@@ -135,7 +135,8 @@ impl Parts {
             let _ = to_journal.send(journal::Contents::of(registry, listing));
         });
         let followers = Followers { listeners: audience.listeners(config), feed: Some(feed.clone()), read_restored };
-        let started = commit::start_feeding(registry.clone(), clock.clone(), options, ephemeral, followers, &progress)?;
+        let started =
+            commit::start_with_followers(registry.clone(), clock.clone(), options, ephemeral, followers, &progress)?;
         drop(progress);
         let journal = restore::start_journal(config, &registry, &started, feed, contents);
         self.committer = Some((started.commit.clone(), started.thread));

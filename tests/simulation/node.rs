@@ -300,7 +300,8 @@ impl Node {
             return Some(Done { then, outcome: Ok(Outcome::Done), removed: Vec::new() });
         };
         broken_rule::spoil(self.broken_rule, &mut command, &process.registry);
-        let done = direct::carry_out(&process.registry, command, stamp, now.awake_ms);
+        let cluster_time = Stamp { time_us: now.cluster_us, node: hash(&address(self.number)) };
+        let done = direct::carry_out_at(&process.registry, command, stamp, cluster_time, now.awake_ms);
         let store = self.store.get_or_insert_default();
         for row in done.rows {
             match row {

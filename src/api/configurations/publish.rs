@@ -148,12 +148,12 @@ pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, 
         return commit(app, by, vec![draft], Vec::new(), condition, None).await.map(drop);
     }
     let terms = Terms { message: hotfixes::rollback_of(&key), ..Terms::default() };
-    apply_unseen(app, by, (vec![copy_of(key, &revision.content)], Vec::new()), condition, terms).await.map(drop)
+    apply_without_plan(app, by, (vec![copy_of(key, &revision.content)], Vec::new()), condition, terms).await.map(drop)
 }
 
 /// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys. Returns those that it has
 /// left alone.
-pub(super) async fn apply_unseen(
+pub(super) async fn apply_without_plan(
     app: &App,
     by: &Publisher,
     (drafts, pieces): (Vec<Draft>, Vec<NumberedPiece>),
@@ -185,7 +185,7 @@ pub(crate) fn copies(app: &App, admitted: &Admitted, namespace: &str, originals:
 
 /// Publishes the result of [`copies`]. Returns the keys that were taken.
 pub(crate) async fn clone(app: &App, by: &Publisher, copies: Vec<Draft>, condition: Condition) -> Result<Vec<Key>> {
-    apply_unseen(
+    apply_without_plan(
         app,
         by,
         (copies, Vec::new()),

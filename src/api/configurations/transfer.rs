@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::publish::{MAX_AT_ONCE, Publication, Publisher, apply_unseen, check_drafts, packed};
+use super::publish::{MAX_AT_ONCE, Publication, Publisher, apply_without_plan, check_drafts, packed};
 use super::search::Found;
 use super::texts::{self, Form};
 use super::{hotfixes, plan, require, shared};
@@ -54,7 +54,7 @@ pub(crate) async fn import(
     let labels = plan::missing_labels(app, &by.admitted, labels, keys.iter().map(Key::namespace).collect())?;
     let (texts, terms) =
         (packed(app, by, publications).await?, Terms { message: hotfixes::IMPORT.into(), labels, ..Terms::default() });
-    let taken = apply_unseen(app, by, texts, condition, terms).await?;
+    let taken = apply_without_plan(app, by, texts, condition, terms).await?;
     Ok(Transfer { keys, taken, unrecognized })
 }
 

@@ -53,8 +53,7 @@ fn unstored_rows_are_returned_in_order() {
     let requests = [(register(key("g@@t", "1.1.1.1")), None), (register(persistent), Some("seven".into()))];
     let mut batch = Batch::default();
     for (command, agreed) in requests {
-        let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), 1);
-        batch.push(Request { agreed, ..request(command, 1) }, resolved, None, &registry);
+        batch.add(Request { agreed, ..request(command, 1) }, &registry, Stamp::default(), 1);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     let unstored = batch.apply(&registry, 1, &refused, &Status::default(), None).unstored;

@@ -20,7 +20,7 @@ async fn followers_read_the_restored_registry_after_the_start_and_before_the_fir
         let options = Options::new(StoreOptions::new(dir.path()));
         let clock = AwakeClock::starting_at(1);
         let Started { commit, thread, .. } =
-            start_feeding(registry.clone(), clock, options, Ephemeral::Restore, followers, &|_| {}).unwrap();
+            start_with_followers(registry.clone(), clock, options, Ephemeral::Restore, followers, &|_| {}).unwrap();
         assert_eq!(registry.instance_count(), restored, "queries don't wait for the followers");
 
         let change = || register(key_at(&restored.to_string()));

@@ -27,8 +27,7 @@ fn run(registry: &Registry, command: Command, now_ms: u64) {
 /// Creates a batch with one command that has not taken effect yet, as if it were being written to disk at this moment.
 fn storing(registry: &Registry, command: Command, now_ms: u64) -> Batch {
     let mut batch = Batch::default();
-    let resolved = resolve::resolve(Visible::everything(registry), &command, Stamp::default(), now_ms);
-    batch.push(request(command, now_ms * 1_000), resolved, None, registry);
+    batch.add(request(command, now_ms * 1_000), registry, Stamp::default(), now_ms);
     batch
 }
 
@@ -59,7 +58,7 @@ fn a_beat_that_comes_before_the_decision_keeps_its_instance_and_nothing_is_store
     let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), now_ms);
     assert_eq!(slot.beat(now_ms), Arrival::InTime);
     let mut batch = Batch::default();
-    batch.push(request(command, now_ms * 1_000), resolved, None, &registry);
+    batch.push(request(command, now_ms * 1_000), resolved, Stamp::default(), &registry);
     assert_eq!(batch.row_count(), 0);
     batch.apply(&registry, now_ms + 1, &Stored::Yes, &Status::default(), None);
     assert!(registry.find(&first()).is_some());

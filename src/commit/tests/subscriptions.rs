@@ -50,8 +50,7 @@ fn subscriptions_take_effect_while_the_store_is_broken() {
         [register(first()), Command::Subscriptions(vec![made(1), made(2)]), Command::Subscriptions(vec![gone(1)])];
     for command in commands {
         assert!(!batch.conflicts_with(&command));
-        let resolved = resolve::resolve(Visible::everything(&registry), &command, Stamp::default(), 1);
-        batch.push(request(command, 1), resolved, None, &registry);
+        batch.add(request(command, 1), &registry, Stamp::default(), 1);
     }
     let refused = Stored::Refused(Error::Storage("broken".into()));
     batch.apply(&registry, 1, &refused, &Status::default(), None);

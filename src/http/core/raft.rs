@@ -16,8 +16,10 @@ pub(crate) fn ask(call: &Call<'_>) -> Result<Step> {
     let group = call.app.consensus.clone().ok_or_else(|| Error::Refused("this node stands alone".into()))?;
     let body = Bytes::copy_from_slice(call.body);
     let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
-    let is_old = move || age::is_old(&app, &admitted);
-    Ok(Step::Wait(Box::pin(async move { Ok(Step::Answer(Reply::json(group.handle_message(&body, is_old).await?))) })))
+    let has_client_given_up = move || age::is_old(&app, &admitted);
+    Ok(Step::Wait(Box::pin(async move {
+        Ok(Step::Answer(Reply::json(group.handle_message(&body, has_client_given_up).await?)))
+    })))
 }
 
 /// Answers any Raft message of a former member with the state of the group, in place of a refusal. That node can't

@@ -179,7 +179,8 @@ impl World {
         }
         let text = if self.trace.is_some() { format!("{command:?}") } else { String::new() };
         let command = self.spoil_end(node, command);
-        let done = direct::carry_out(&self.nodes[node].registry, command, stamp, self.now_ms);
+        let cluster_time = Stamp { time_us: self.now_ms * 1_000, node: node as u32 };
+        let done = direct::carry_out_at(&self.nodes[node].registry, command, stamp, cluster_time, self.now_ms);
         match origin {
             Origin::Registration(revision, over) => {
                 assert_eq!(done.outcome, Ok(Outcome::Done));
