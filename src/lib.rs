@@ -195,6 +195,7 @@
 ///   another node within reach receives its beats or is connected to its client.
 /// - An older change never replaces a later one. No instance is removed merely because another node doesn't mention it.
 /// - Data of every earlier release are read. Data of a later one stop the start and stay untouched (`model::format`).
+/// - A member works beside those of the previous release, and refuses one below format level 5.
 /// - Only a current node tells a listener of a change, or says that agreed data don't exist (`api::current`).
 /// - The node only grows while its disk has room for the next compaction (`store::budget`).
 /// - The journal holds up no request, and says so where it doesn't know the past (`journal`).

@@ -81,7 +81,7 @@ pub(crate) use unlisted::Unlisted;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::RwLock;
 
@@ -125,10 +125,6 @@ pub struct Registry {
     spellings: Spellings,
     /// The instances that open connections to this node have registered.
     held: Held,
-    /// Whether all members have reported that they can read rows with [`Layers`](crate::model::parts::Layers).
-    are_layers_known: AtomicBool,
-    /// Whether such a row was applied. It proves that all members have reported this before, also those that are down.
-    are_layers_used: AtomicBool,
     /// Number of services in all namespaces.
     services: AtomicUsize,
     /// Number of instances in all services.
@@ -206,17 +202,6 @@ impl Registry {
     /// Whether this node is a member of a cluster.
     pub(crate) fn is_member(&self) -> bool {
         self.unlisted.is_kept()
-    }
-
-    /// Notes whether all members can read rows with [`Layers`](crate::model::parts::Layers).
-    pub fn allow_layers(&self, are_known: bool) {
-        self.are_layers_known.store(are_known, Ordering::Relaxed);
-    }
-
-    /// Whether this node may write rows with [`Layers`](crate::model::parts::Layers).
-    pub(crate) fn has_layers(&self) -> bool {
-        let is_set = |flag: &AtomicBool| flag.load(Ordering::Relaxed);
-        !self.is_member() || is_set(&self.are_layers_known) || is_set(&self.are_layers_used)
     }
 
     /// Whether this instance exists in a cluster without health checks. Only requests change its health then.
@@ -457,9 +442,6 @@ impl Registry {
     /// Applies a row like [`apply`](Self::apply), but without looking up the instance again. `found` is the result of
     /// an earlier look-up.
     pub(crate) fn apply_found(&self, row: Row, found: Lookup, now_ms: u64, renew: bool) -> Option<Change> {
-        if matches!(&row, Row::Instance(_, Some(instance)) if instance.layers().is_some()) {
-            self.are_layers_used.store(true, Ordering::Relaxed);
-        }
         if let Row::Instance(key, instance) = &row
             && self.is_member()
         {
@@ -467,11 +449,6 @@ impl Registry {
         }
         match row {
             Row::Instance(key, Some(instance)) if !instance.is_listed() => {
-                if !self.has_layers()
-                    && let Some(slot) = self.find(&key)
-                {
-                    self.held.note_tombstone(&key, &slot.instance(), &instance);
-                }
                 // The record comes first, so that no reader takes the instance for unknown in between.
                 self.unlisted.put(key.clone(), instance, now_ms);
                 self.note_spelling(&key, false);

@@ -16,9 +16,8 @@ use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
 use crate::auth::{Auth, Login, filler, now_s};
-use crate::cluster::links::Link;
 use crate::error::{Error, Result};
-use crate::model::account::{self, ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
+use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
@@ -328,7 +327,6 @@ async fn off_runtime<T: Send + 'static>(
 
 /// Deletes a user who is no permanent admin, together with the user's roles.
 pub(crate) async fn delete_user(app: &App, admitted: &Admitted, user: Arc<str>) -> Result<()> {
-    check_demotion(app, &user)?;
     outsiders::keep_roles(app, admitted, &user, None).await?;
     change(app, admitted, AccountChange::DeleteUser { user }).await
 }
@@ -347,25 +345,9 @@ pub(crate) async fn revoke(app: &App, admitted: &Admitted, role: Arc<str>, user:
                 "{user} has the role {role} from a group; take the person out of that group"
             )));
         }
-        if *role == *ADMIN_ROLE {
-            check_demotion(app, user)?;
-        }
         outsiders::keep_roles(app, admitted, user, Some(&role)).await?;
     }
     change(app, admitted, AccountChange::Revoke { role, user }).await
-}
-
-/// Fails if `user` would stay an admin at a member of an earlier release, which refuses to demote any admin.
-fn check_demotion(app: &App, user: &str) -> Result<()> {
-    // Members don't report their release, but only those since 0.6.0 send this field.
-    let is_earlier = |link: &Link| link.pulse().is_some_and(|pulse| pulse.guarded.is_none());
-    if app.registry.settings().is_granted_admin(user)
-        && !is_permanent_admin(app, user)
-        && let Some(peer) = app.cluster.as_ref().and_then(|cluster| cluster.peers().links.peers_where(is_earlier).pop())
-    {
-        return Err(Error::Input(format!("{user} would stay an admin at {peer}; upgrade that member to 0.6.0 first")));
-    }
-    Ok(())
 }
 
 /// Adds a permission to a role.

@@ -222,7 +222,7 @@ async fn send(app: &App, address: &str, order: &Order) -> Result<usize> {
         Ok(answer) if answer.is_good() => {
             serde_json::from_slice(&answer.body).map_err(|error| failed(error.to_string()))
         }
-        Ok(answer) if answer.is_not_there() => Err(failed("it runs an earlier release".into())),
+        Ok(answer) if answer.is_not_there() => Err(failed("it doesn't know this request".into())),
         Ok(answer) => Err(failed(answer.text())),
         // No process runs there, so no client is connected there either.
         Err(Failure::Refused) => Ok(0),

@@ -18,7 +18,6 @@ use super::configurations::preload;
 use super::{Admitted, App, age, room};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
-use crate::model::format::WIDE_NAMES;
 use crate::model::lifetime::Lifetime;
 use crate::model::member::Member;
 use crate::registry::{check_service_name, is_service_name, is_storable_name};
@@ -76,6 +75,5 @@ fn check_wide_name(app: &App, name: &str) -> Result<()> {
     if app.members.others().iter().any(Member::is_nacos) {
         return check_service_name(name);
     }
-    // Stored rows can prove the level of a member that has been down since this node started.
-    if app.registry.has_layers() { Ok(()) } else { app.members.require_level(WIDE_NAMES) }
+    Ok(())
 }

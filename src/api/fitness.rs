@@ -66,7 +66,7 @@ impl App {
         for address in others.iter().map(|member| member.address()) {
             match links.get(&address) {
                 Some(Link::Answers(pulse)) if pulse.cannot_store => failed.push(address),
-                Some(Link::Answers(_) | Link::Older) => able += 1,
+                Some(Link::Answers(_) | Link::NoPulse) => able += 1,
                 _ => able += usize::from(links.detour(&address).is_some()),
             }
         }

@@ -151,10 +151,9 @@ impl Request<'_> {
     /// Returns the Raft group, if both nodes must have applied the same entries of its log for this request.
     fn shared_log<'a>(&self, app: &'a App) -> Option<&'a Consensus> {
         app.consensus.as_ref().filter(|_| match self.purpose {
-            Purpose::Beat => false,
-            // From the format level `LAYERS` on, a deletion of the service that the owner applies late spares the
-            // instances that were registered after it. So a registration needn't wait for that entry.
-            Purpose::Registration => !app.registry.has_layers(),
+            // A deletion of the service that the owner applies late spares the instances that were registered after it.
+            // So a registration needn't wait for that entry.
+            Purpose::Beat | Purpose::Registration => false,
             Purpose::Change => true,
         })
     }

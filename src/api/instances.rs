@@ -32,7 +32,7 @@ use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Sc
 use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::Lifetime;
 use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
-use crate::model::{HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey, format};
+use crate::model::{HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
 use crate::registry::Registry;
 use meant::{Choice, meant};
 
@@ -167,12 +167,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     let quorum = if is_of_library { Quorum::Half } else { Quorum::Most };
     let mut command = request.registration(&app.registry, app.commit.time().node())?;
     if is_of_connection && let Command::Register(_, instance) = &mut command {
-        if app.members.require_level(format::LAYERS).is_ok() {
-            instance.lifetime = Lifetime::Detached;
-        } else if !app.registry.has_layers() {
-            // Members of level 2 would drop the id, and all must store the same.
-            instance.id = None;
-        }
+        instance.lifetime = Lifetime::Detached;
     }
     let registered = if let Command::Register(key, _) = &command { Some(key.clone()) } else { None };
     // Some clients send no heartbeats, and register again and again.
@@ -180,7 +175,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     if let Some(slot) = &listed {
         beats::note_origin(&app.registry, slot, admitted);
     }
-    api::change_for(quorum, app, admitted, updates::for_all_members(app, command)).await?;
+    api::change_for(quorum, app, admitted, command).await?;
     if let Some(slot) = listed.filter(|slot| is_of_library && slot.is_ephemeral()) {
         beats::note_registration(&slot);
     }
@@ -192,7 +187,7 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
 
 /// Changes an instance, see [`Request::update`].
 pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, verb: Verb) -> Result<()> {
-    let command = updates::for_all_members(app, request.update(&app.registry, verb)?);
+    let command = request.update(&app.registry, verb)?;
     api::change(app, admitted, command).await.map(drop)
 }
 

@@ -85,7 +85,7 @@ pub(super) fn compare_disks(app: &App) {
     for address in others.iter().map(|member| member.address()) {
         let (limits, is_able) = match links.get(&address) {
             Some(Link::Answers(pulse)) => (pulse.disk, !pulse.cannot_store),
-            Some(Link::Older) => (None, true),
+            Some(Link::NoPulse) => (None, true),
             _ if links.detour(&address).is_some() => (None, true),
             _ => continue,
         };

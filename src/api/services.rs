@@ -10,7 +10,7 @@ use super::selection::Selection;
 use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
-use crate::model::{ClusterKey, ClusterSettings, GROUP_SEPARATOR, ServiceKey, ServiceSettings, format, group_end};
+use crate::model::{ClusterKey, ClusterSettings, GROUP_SEPARATOR, ServiceKey, ServiceSettings, group_end};
 use crate::registry::{Namespace, check_cluster_name};
 pub(crate) use crate::registry::{Protection, Service, ServiceView};
 use crate::wire::filter::Filter;
@@ -39,7 +39,7 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, sett
 
 /// Removes a service with the instances that it has now, except those of connected clients.
 pub(crate) async fn delete(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
-    let command = if app.has_group() && app.members.require_level(format::LAYERS).is_ok() {
+    let command = if app.has_group() {
         Command::DeleteServiceAsOf(key, app.commit.time().stamp())
     } else {
         Command::DeleteService(key)

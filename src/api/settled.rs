@@ -6,7 +6,7 @@
 
 use super::App;
 use crate::cluster::links::Link;
-use crate::model::member::{Member, State};
+use crate::model::member::{Member, OUTDATED, State};
 
 /// What this member knows of one of its peers.
 struct Peer {
@@ -49,6 +49,9 @@ impl Peer {
     /// Returns what keeps this peer from being settled. This member has the address `own`, and has applied the Raft log
     /// up to `applied`.
     fn lack(&self, own: &str, applied: Option<u64>) -> Option<&'static str> {
+        if self.member.is_outdated() {
+            return Some(OUTDATED);
+        }
         if self.member.state != State::Up {
             return Some("is not up");
         }
@@ -63,7 +66,6 @@ impl Peer {
             return Some("doesn't vote yet");
         }
         match &self.link {
-            Some(Link::Older) => None,
             Some(Link::Answers(pulse)) if pulse.trouble.is_some() => Some("is not ready"),
             Some(Link::Answers(pulse)) if !pulse.reaches.iter().any(|one| one == own) => {
                 Some("doesn't reach this node")
@@ -71,7 +73,9 @@ impl Peer {
             Some(Link::Answers(pulse)) if pulse.applied > applied => Some("is ahead of this node in the Raft log"),
             Some(Link::Answers(_)) => None,
             Some(Link::Foreign { .. }) => Some("is not of this cluster"),
-            None | Some(Link::Absent | Link::Silent | Link::Refuses { .. }) => Some("doesn't answer this node"),
+            None | Some(Link::Absent | Link::Silent | Link::Refuses { .. } | Link::NoPulse | Link::Outdated) => {
+                Some("doesn't answer this node")
+            }
         }
     }
 }
@@ -93,7 +97,7 @@ mod tests {
         type Change = fn(&mut Peer);
         let cases: [(Change, Option<&str>); 10] = [
             (|_| {}, None),
-            (|peer| peer.link = Some(Link::Older), None),
+            (|peer| peer.link = Some(Link::NoPulse), Some("doesn't answer this node")),
             (|peer| pulse(peer).applied = Some(6), None),
             (|peer| peer.member.state = State::Suspicious, Some("is not up")),
             (|peer| peer.member.extend.nacre = None, Some("has not reported its format level")),

@@ -52,7 +52,7 @@ const MAX_REPORT_BYTES: usize = 16 << 20;
 pub(crate) enum Gap {
     /// No report has arrived within the limits.
     NoAnswer,
-    /// The member is an earlier release or a Nacos node.
+    /// The member doesn't know the question, as a Nacos node doesn't.
     Unsupported,
 }
 

@@ -16,7 +16,7 @@ use super::{Cluster, ownership};
 use crate::model::command::Facts;
 use crate::model::fact::Fact;
 use crate::model::member::{Member, State};
-use crate::model::{Instance, InstanceKey, format};
+use crate::model::{Instance, InstanceKey};
 
 /// How long a member has to answer. Clients wait for 3 s for the answer to a deregistration.
 const PATIENCE: Duration = Duration::from_millis(1_500);
@@ -61,8 +61,9 @@ impl Cluster {
         for member in self.members.others().into_iter().filter(may_hold) {
             let (cluster, to) = (self.clone(), member.address());
             let peer = ownership::hash(&to);
-            if member.format_level() < format::LAYERS {
-                // This member doesn't know the question. It counts as holding what was registered through it.
+            if !member.is_nacre() {
+                // This may be a Nacos node, which doesn't know the question. It counts as holding what was registered
+                // through it.
                 held.extend(keys.iter().filter(|key| node_of(key) == Some(peer)).cloned());
                 continue;
             }
@@ -112,7 +113,7 @@ impl Cluster {
             return;
         }
         let mut calls = JoinSet::new();
-        // Only members of level 3 have a pulse.
+        // Only nacre members have a pulse.
         for to in self.peers().links.reached() {
             calls.spawn(self.clone().fetch(to.to_string(), key.clone()));
         }

@@ -23,8 +23,8 @@ pub(crate) struct Pulse {
     pub(crate) applied: Option<u64>,
     /// The peers that answer it directly.
     pub(crate) reaches: Vec<String>,
-    /// What its disk can carry. Release 0.2.0 erases history down to what it reads as `disk`, so that name is not sent.
-    #[serde(rename = "limits", alias = "disk")]
+    /// What its disk can carry.
+    #[serde(rename = "limits")]
     pub(crate) disk: Option<DiskLimits>,
     /// Whether writes to its store or its Raft log fail.
     pub(crate) cannot_store: bool,
@@ -41,13 +41,13 @@ pub(crate) struct Pulse {
     pub(crate) shared: Option<Vec<u64>>,
     /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
     pub(crate) awaits_clients: bool,
-    /// The set of its areas that need a login (`auth::Area`). Releases before 0.6.0 don't send it.
+    /// The set of its areas that need a login (`auth::Area`).
     pub(crate) guarded: Option<u8>,
     /// The hash of each instance whose heartbeat it could not check, and that heartbeat's age in ms (`registry::unchecked`).
     pub(crate) unchecked: Vec<(u64, u64)>,
     /// The same for the heartbeats that it is still checking.
     pub(crate) pending: Vec<(u64, u64)>,
-    /// The instances whose clients it has just rejected. Releases before 0.7.0 don't send them.
+    /// The instances whose clients it has just rejected.
     pub(crate) rejected: Box<[rejections::Listed]>,
 }
 
@@ -55,8 +55,10 @@ pub(crate) struct Pulse {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Link {
     Answers(Pulse),
-    /// The peer answers, but it is a Nacos node or runs a release that has no pulse.
-    Older,
+    /// The peer answers, but not with a pulse, as a Nacos node does.
+    NoPulse,
+    /// The peer is a nacre node below the lowest format level for members, so this node refuses it.
+    Outdated,
     /// No process listens at its address.
     Absent,
     /// It doesn't take this node for a member.
@@ -159,10 +161,12 @@ impl Links {
             }
             Some(Link::Answers(pulse)) if pulse.awaits_clients => PulseResult::Awaiting(pulse.shared),
             Some(Link::Answers(pulse)) => PulseResult::Working(pulse.shared),
-            Some(Link::Older) => PulseResult::Missing,
+            Some(Link::NoPulse) => PulseResult::Missing,
             // A member whose port refuses has usually just ended, and the others have not noticed that yet.
             Some(Link::Silent | Link::Foreign { .. }) if self.detour(address).is_some() => PulseResult::Detour,
-            Some(Link::Silent | Link::Foreign { .. } | Link::Absent | Link::Refuses { .. }) => PulseResult::Silent,
+            Some(Link::Silent | Link::Foreign { .. } | Link::Absent | Link::Refuses { .. } | Link::Outdated) => {
+                PulseResult::Silent
+            }
             None => PulseResult::Left,
         }
     }

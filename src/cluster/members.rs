@@ -20,7 +20,8 @@ use super::host::Host;
 use super::ownership::Ownership;
 use crate::error::{Error, Result};
 use crate::model::format::{self, Level};
-use crate::model::member::{Extend, FORMAT_LEVEL, Member, State};
+use crate::model::member::{Extend, FORMAT_LEVEL, Member, OUTDATED, RELEASE, State};
+use crate::model::release;
 use crate::wire::member::state_word;
 use roster::{Contact, Roster};
 
@@ -86,7 +87,7 @@ impl Entry {
             heard: 0,
             host,
             way: None,
-            assumed_level: format::BASE,
+            assumed_level: format::FLOOR,
             has_joined: false,
         }
     }
@@ -118,6 +119,7 @@ impl Members {
         own.extend.nacre = first.iter().any(|other| *other != own.address()).then_some(PROTOCOL);
         if own.is_nacre() {
             own.extend.others.push((FORMAT_LEVEL.to_owned(), format::KNOWN.to_string()));
+            own.extend.others.push((RELEASE.to_owned(), format!("\"{}\"", release::VERSION)));
         }
         let own_host = Host::new(&own.ip);
         let mut list = List { own, own_host, roster, first, others: BTreeMap::new(), stored_levels: BTreeMap::new() };
@@ -210,7 +212,7 @@ impl Members {
         }
         self.change(|list| {
             // The leader has only let a new voter join because it knows the level in use.
-            let level = if list.roster.voters.is_empty() { format::BASE } else { list.level_in_use() };
+            let level = if list.roster.voters.is_empty() { format::FLOOR } else { list.level_in_use() };
             list.roster.voters = voters;
             list.follow_roster(true);
             for (address, entry) in list.others.iter_mut().filter(|(_, entry)| !entry.has_joined) {
@@ -284,10 +286,16 @@ impl Members {
         });
     }
 
-    /// Whether the peer at `address` has reported a format level that all members may use.
+    /// Whether the peer at `address` knows the format level that all members may use.
     pub(crate) fn knows_level_in_use(&self, address: &str) -> bool {
         let list = self.list.read();
         list.others.get(address).is_some_and(|entry| entry.format_level() >= list.level_in_use())
+    }
+
+    /// Whether the peer at `address` is [outdated](Member::is_outdated). It is then DOWN, and this node exchanges nothing
+    /// with it but reports.
+    pub(crate) fn is_outdated(&self, address: &str) -> bool {
+        self.list.read().others.get(address).is_some_and(|entry| entry.member.is_outdated())
     }
 
     /// Fails with the names of the peers that hold back the format level `needed`.
@@ -356,7 +364,11 @@ impl Members {
                 return true;
             }
             let Some(entry) = list.others.get_mut(address) else { return false };
+            let was_outdated = entry.member.is_outdated();
             entry.member.extend = Extend { refreshed_ms: Some(now_ms), ..extend };
+            if entry.member.is_outdated() && !was_outdated {
+                tracing::error!("member {address} is refused, because it {OUTDATED}");
+            }
             entry.note_alive();
             true
         })
@@ -445,7 +457,7 @@ impl Entry {
     fn note_alive(&mut self) {
         self.member.failures = 0;
         self.heard += 1;
-        self.set_state(State::Up);
+        self.set_state(if self.member.is_outdated() { State::Down } else { State::Up });
     }
 
     /// Sets the state of the member and logs a change. After a change, some services may be handled by another member.
@@ -492,19 +504,21 @@ impl List {
             }
             if let Some(level) = self.stored_levels.remove(&address) {
                 entry.has_joined = true;
-                entry.assumed_level = level;
+                // A member that had less may have been upgraded since.
+                entry.assumed_level = level.max(format::FLOOR);
             }
         }
     }
 
     /// Returns the peers that can hold back a format level, each with its own. Nacos nodes get no data in nacre's formats,
-    /// and a node that has never joined an existing group has to know the level in use.
+    /// and a node that has never joined an existing group has to know the level in use. An outdated member only comes
+    /// back when it knows the floor.
     fn levels(&self) -> impl Iterator<Item = (&str, Level)> {
         let counts = |entry: &Entry| !entry.member.is_nacos() && (entry.has_joined || self.roster.voters.is_empty());
         self.others
             .iter()
             .filter(move |(_, entry)| counts(entry))
-            .map(|(address, entry)| (&**address, entry.format_level()))
+            .map(|(address, entry)| (&**address, entry.format_level().max(format::FLOOR)))
     }
 
     fn level_in_use(&self) -> Level {

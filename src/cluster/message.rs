@@ -79,7 +79,7 @@ pub enum Sync {
     /// Each service is sent as the hash of its name, together with a digest (hash) of each of its instances. Answer:
     /// [`Answer::Repaired`].
     Repair(Vec<(u64, Vec<InstanceDigest>)>),
-    /// Asks which instances the receiver's open connections hold. This needs format level 3. Answer: [`Answer::Facts`],
+    /// Asks which instances the receiver's open connections hold. Answer: [`Answer::Facts`],
     /// in which only the keys have a meaning.
     Holds {
         /// The instances in question.
@@ -87,8 +87,7 @@ pub enum Sync {
         /// Whether a client has deregistered them through the sender.
         is_leaving: bool,
     },
-    /// Asks for the receiver's copy of an ephemeral instance. This needs format level 3, and releases up to 0.4.0 only
-    /// answer for connected clients. Answer: [`Answer::Facts`].
+    /// Asks for the receiver's copy of an ephemeral instance. Answer: [`Answer::Facts`].
     Copy(InstanceKey),
 }
 

@@ -34,6 +34,7 @@ use super::members::Members;
 use super::message::{Answer, Failure, Request};
 use super::tls::MemberTls;
 use crate::error::{Error, Result};
+use crate::model::member::OUTDATED;
 pub(crate) use outgoing::{Bounds, Incoming, Outgoing};
 pub(crate) use pool::ForwardPermit;
 use pool::{IDLE, Pool, Retry, Way};
@@ -189,6 +190,10 @@ impl Peers {
     }
 
     async fn send_directly(&self, pool: &Pool, mut outgoing: Outgoing, retry: Retry) -> Result<Incoming, Failure> {
+        // An outdated member could not read what this node sends. It is only asked whether it has been upgraded.
+        if self.members.is_outdated(pool.address()) && !outgoing.target.ends_with(request::OWN) {
+            return Err(Failure::Broken(format!("the member {OUTDATED}").into()));
+        }
         self.add_headers(&mut outgoing.headers);
         let max_bytes = outgoing.bounds.max_answer_bytes;
         // If the member has just been removed from the member list, the list no longer contains its host. Then take the

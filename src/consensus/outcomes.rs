@@ -15,7 +15,6 @@ use super::Inner;
 use super::entry::{CommandList, CommandOutcome};
 use super::message::{Request, Response};
 use super::types::{Metrics, Position};
-use crate::model::format;
 
 /// Number of log entries whose outcomes a node remembers.
 const KEPT: usize = 256;
@@ -65,7 +64,7 @@ impl Inner {
                 return Fate::Void;
             }
             let found = running.log.find(commands, last).filter(|at| at.leader_id == metrics.vote.leader_id);
-            let Some(own) = found.filter(|_| self.members.require_level(format::OUTCOMES).is_ok()) else { continue };
+            let Some(own) = found else { continue };
             let limit = Duration::from_millis(self.options.election_ms.0);
             let mut answers = running.network.ask_voters(metrics, || Request::Outcomes(own.index), limit);
             drop(running);

@@ -24,7 +24,6 @@ use crate::cluster::message::Failure;
 use crate::commit::{self, Author};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
-use crate::model::format::{self, Level};
 
 /// If a command couldn't be sent to the leader, it is sent again after this pause.
 const LOOK: Duration = Duration::from_millis(50);
@@ -123,10 +122,9 @@ impl Consensus {
             }
             commit::check(&inner.base.registry, &command)?;
         }
-        let author = author.as_ref().filter(|_| inner.members.require_level(format::AUTHORS).is_ok());
-        let command = EncodedCommand::by(&command, author)?;
+        let command = EncodedCommand::by(&command, author.as_ref())?;
         // The leader checks this too, unless it is one of the members that are behind.
-        inner.require_level(command.level())?;
+        inner.members.require_level(command.level())?;
         let deadline = deadline + extra_time(command.0.len());
         loop {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
@@ -198,7 +196,7 @@ impl Consensus {
         };
         if let Err(error) = self.check_readable(&command) {
             tracing::warn!(%error, "a command is not appended to the Raft log");
-            // Every release understands this answer, and nobody has to wait for the entry 0.
+            // Nobody has to wait for the entry 0.
             return Response::Agreed(Err(error).into(), 0);
         }
         let (done, answer) = oneshot::channel();
@@ -216,7 +214,7 @@ impl Consensus {
                 "the leader {leader} can't decode this command of format level {level}"
             )));
         }
-        self.inner.require_level(command.level())
+        self.inner.members.require_level(command.level())
     }
 
     /// Waits until this node shows an agreed change, so that its client finds it here. A node that can't store never will.
@@ -361,13 +359,6 @@ fn busy() -> Error {
 }
 
 impl super::Inner {
-    /// Fails unless all members know `level`. Stored configurations prove theirs, also for a member that has been down
-    /// since this node started.
-    fn require_level(&self, level: Level) -> Result<()> {
-        let is_proven = level <= format::CONFIGURATIONS && self.base.registry.configurations().is_used();
-        if is_proven { Ok(()) } else { self.members.require_level(level) }
-    }
-
     /// Returns whether this node is the leader and may accept commands. That requires that a majority of the members
     /// still answers. It must also be certain that no operator has replaced the Raft group with a new one.
     pub(super) fn leads(&self, metrics: &Metrics) -> bool {

@@ -39,10 +39,8 @@ pub(super) fn question(view: &View) -> Question {
     })
 }
 
-/// Links of release 0.6.0 name the address of a connection as `client`.
 fn filter(view: &View) -> String {
-    let params = view.params();
-    params.given("filter").or(params.given("client")).unwrap_or_default().to_owned()
+    view.params().given("filter").unwrap_or_default().to_owned()
 }
 
 pub(super) fn draw(view: &View) -> Content {

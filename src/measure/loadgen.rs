@@ -97,15 +97,9 @@ impl RunInfo {
 
 /// Returns whether a server that reports a version of Nacos 1 or 2 is nacre.
 async fn is_nacre(connection: &mut Connection) -> bool {
-    // The first route came with Nacos 3. It needs no login and can't be switched off. The first release of nacre lacks
-    // it, but has its name on its front page.
-    for (path, mark) in [("/v3/admin/core/state/liveness", r#""code":0"#), ("/", "nacre</title>")] {
-        let answer = connection.send(&Request::get(path)).await;
-        if answer.is_ok_and(|answer| answer.status == 200 && String::from_utf8_lossy(answer.body).contains(mark)) {
-            return true;
-        }
-    }
-    false
+    // This route came with Nacos 3. It needs no login and can't be switched off.
+    let answer = connection.send(&Request::get("/v3/admin/core/state/liveness")).await;
+    answer.is_ok_and(|answer| answer.status == 200 && String::from_utf8_lossy(answer.body).contains(r#""code":0"#))
 }
 
 /// Returns the local time in the format of RFC 3339, such as `2026-01-31T12:00:00+01:00`.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::command::Address;
 use super::fact::{Stamp, Version};
+use super::format::Level;
 use super::lifetime::{ConnectedClient, Lifetime};
+use super::member::{Extend, FORMAT_LEVEL};
 use super::settings::{Namespace, Setting, SettingKey, User};
 use super::{Instance, InstanceKey, Row, ServiceKey};
 
@@ -72,4 +74,10 @@ pub(crate) fn instances_in(rows: impl IntoIterator<Item = Row>) -> Vec<(Instance
     let mut instances: Vec<_> = rows.into_iter().filter_map(instance).collect();
     instances.sort_by(|a, b| a.0.cmp(&b.0));
     instances
+}
+
+/// Returns what a nacre member with this format level reports about itself.
+pub(crate) fn report_of_level(level: Level) -> Extend {
+    let others = vec![(FORMAT_LEVEL.to_owned(), level.to_string())];
+    Extend { nacre: Some(1), version: Some("1.4.8".into()), others, ..Extend::default() }
 }

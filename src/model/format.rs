@@ -8,7 +8,8 @@
 //! These rules always hold:
 //! - A node reads every level up to [`KNOWN`].
 //! - Data of a later level are not damage. They stop a start and stay untouched.
-//! - A cluster uses a level only after all members have reported it.
+//! - A nacre member that reports a level below [`FLOOR`] is refused, and one that has not reported counts as knowing it.
+//! - A cluster uses a level above that only after all members have reported it.
 //!
 //! A new level raises [`KNOWN`], names itself in [`Row::level`](super::Row::level) or in
 //! `consensus::entry`, and gets test data in `tests/upgrade`.
@@ -22,22 +23,20 @@ pub(crate) const BASE: Level = 2;
 pub(crate) const LAYERS: Level = 3;
 /// The level from which members keep services whose names only Nacos 2.x allows.
 pub(crate) const WIDE_NAMES: Level = LAYERS;
-/// The level from which the leader can ask members for the outcomes of a Raft log entry.
-pub(crate) const OUTCOMES: Level = LAYERS;
 /// The level that has configurations.
 pub(crate) const CONFIGURATIONS: Level = 4;
 /// The level whose Raft log can name the entries of the history that give way.
 pub(crate) const TRIM: Level = 5;
 /// The level whose Raft log can add keys to the metadata of an instance together with other changes.
 pub(crate) const AMEND: Level = TRIM;
-/// The level from which members lend each other the keys of their tokens.
-pub(crate) const LOANS: Level = TRIM;
 /// The level whose Raft log names the author of a command.
 pub(crate) const AUTHORS: Level = TRIM;
 /// The level that has change sets.
 pub(crate) const CHANGE_SETS: Level = TRIM;
 /// The level that has variants by tag and by labels, and variants in the history.
 pub(crate) const VARIANTS: Level = TRIM;
+/// The lowest level that a nacre member must know. Stored data may have any level.
+pub(crate) const FLOOR: Level = 5;
 /// The highest level that this program knows.
 pub(crate) const KNOWN: Level = TRIM;
 

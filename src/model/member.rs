@@ -4,8 +4,13 @@ use super::format::{self, Level};
 
 /// The name under which a member reports the highest format level that it knows, see [`Extend::others`].
 pub(crate) const FORMAT_LEVEL: &str = "nacreFormatLevel";
+/// The name under which a member reports its release, such as `0.8.0`.
+pub(crate) const RELEASE: &str = "nacreVersion";
 /// The name under which a member reports the further addresses that its list has for it.
 pub(crate) const ALIASES: &str = "nacreAliases";
+/// Why an [outdated](Member::is_outdated) member is refused, and the step to take. It follows the member's name.
+pub(crate) const OUTDATED: &str = "runs nacre 0.1.0, whose format level is below 5; upgrade the cluster to 0.7.0 first, or \
+    stop all members and upgrade them together";
 /// The port for Raft messages in Nacos is the HTTP port minus this number.
 const RAFT_PORT_OFFSET: i32 = 1_000;
 
@@ -95,10 +100,16 @@ impl Member {
         aliases.filter(|aliases| !aliases.contains(&self.address())).unwrap_or_default()
     }
 
-    /// Returns the highest format level that the member has reported.
+    /// Returns the highest format level that the member has reported. Without a report of it, this is the lowest level,
+    /// so that a Nacos node gets nothing that only nacre knows.
     pub(crate) fn format_level(&self) -> Level {
         let reported = self.extend.others.iter().find(|(name, _)| name == FORMAT_LEVEL);
         reported.and_then(|(_, level)| level.parse().ok()).unwrap_or(format::BASE).max(format::BASE)
+    }
+
+    /// Whether the member has reported that it is a nacre node below [`format::FLOOR`].
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.is_nacre() && self.format_level() < format::FLOOR
     }
 
     /// Returns whether the member is known to be a real Nacos node. Such nodes don't belong to the Raft group of the

@@ -11,8 +11,6 @@
 //! All three are in one row, so they are stored and replicated together. The fields of the [`Instance`] hold what
 //! lists show: the first entry with the override on top. [`Layers`] holds the rest. Most instances have one healthy
 //! entry and no override, and need no `Layers`.
-//!
-//! Members of format level 2 can't read `Layers`. While a cluster has one, a row only has what that level can say.
 
 use serde::{Deserialize, Serialize};
 
@@ -93,7 +91,7 @@ impl Parts {
             let metadata = uncovered.chain(first.metadata.iter()).collect();
             (parts.first, parts.further, parts.over) = (Entry { metadata, ..first }, further, over);
         } else if let Some(Registered { weight, enabled, metadata }) = registered {
-            // Level 2 has no marks. Whatever differs from the registration is the work of an operator.
+            // Rows that were stored at level 2 have no marks. Whatever differs from the registration is the work of an operator.
             let first = Entry { weight, enabled, metadata: metadata.unwrap_or_default(), ..parts.first.clone() };
             let mut shown = std::mem::replace(&mut parts.first, first);
             if shown.metadata.is_empty() {
@@ -148,22 +146,16 @@ impl Parts {
         Self { first: Entry::of(&Instance::default()), further: Vec::new(), is_silent: false, state, ..self }
     }
 
-    /// Puts the instance together. `has_layers` says whether all members can read [`Layers`].
-    pub(crate) fn into_instance(self, has_layers: bool) -> Instance {
-        let Self { mut first, further, over, mut client, is_silent, state, version } = self;
+    /// Puts the instance together.
+    pub(crate) fn into_instance(self) -> Instance {
+        let Self { mut first, further, over, client, is_silent, state, version } = self;
         let is_hidden = state == State::Hidden;
-        if is_hidden && !has_layers {
-            return Instance::tombstone(version);
-        }
         let shown = over.cover(first.clone());
-        let is_plain = first.healthy && further.is_empty() && over == Override::default() && !is_hidden;
-        let lifetime = if has_layers && !is_plain {
+        let lifetime = if first.healthy && further.is_empty() && over == Override::default() && !is_hidden {
+            Lifetime::Connection(Box::new(ConnectedClient { registered: None, ..client }))
+        } else {
             first.metadata = first.metadata.iter().filter(|(key, _)| over.covers(key)).collect::<Metadata>();
             Lifetime::Layered(Box::new(Layers { client, first, further, over, is_hidden }))
-        } else {
-            let (is_covered, Entry { weight, enabled, metadata, .. }) = (first != shown, first);
-            client.registered = is_covered.then_some(Registered { weight, enabled, metadata: Some(metadata) });
-            Lifetime::Connection(Box::new(client))
         };
         let (healthy, removed) = (shown.healthy && !is_silent, state != State::Registered);
         Instance { healthy, removed, ..shown.into_instance(lifetime, version) }

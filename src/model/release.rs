@@ -11,7 +11,7 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The commit from which the program was built, or `unknown`. The script `src/build.rs` finds it.
 pub(crate) const COMMIT: &str = env!("BUILT_FROM_COMMIT");
 
-/// Returns a text such as `0.2.0 (commit 1a2b3c4, format level 4)`.
+/// Returns a text such as `0.8.0 (commit 1a2b3c4, format level 5)`.
 pub(crate) fn description() -> &'static str {
     static TEXT: LazyLock<String> =
         LazyLock::new(|| format!("{VERSION} (commit {COMMIT}, format level {})", format::KNOWN));

@@ -1,7 +1,7 @@
 //! Remembers across restarts which members have joined the Raft group, and which format level each has reported.
 //!
-//! Without this, a node that starts while a member is down would take that member for an old release, and would stop
-//! using the newer levels until it is back. The file is only a hint: a report replaces it, and it may be lost.
+//! Without this, a node that starts while a member is down would assume the lowest level for that member, and
+//! would stop using the higher ones until it is back. The file is only a hint: a report replaces it, and it may be lost.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

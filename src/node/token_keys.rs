@@ -165,10 +165,10 @@ pub(super) async fn share(app: Arc<App>, data_dir: PathBuf) {
 /// Exchanges offers with one peer. Returns its address, unless the attempt has to be repeated.
 async fn exchange(app: Arc<App>, member: Member) -> Option<String> {
     let (peers, address) = (app.cluster.as_ref()?.peers(), member.address());
-    // A Nacos node or an earlier release must not get a key that it has no use for.
-    if member.format_level() < format::LOANS {
+    // A Nacos node or an outdated member must not get a key that it has no use for.
+    if member.format_level() < format::FLOOR {
         let answer = peers.call(&address, &Request::Own).await.ok()?;
-        if !matches!(answer, Answer::Member(told) if told.format_level() >= format::LOANS) {
+        if !matches!(answer, Answer::Member(told) if told.format_level() >= format::FLOOR) {
             return Some(address);
         }
     }

@@ -1,7 +1,7 @@
 //! Builds the HTTP clients for a receiver of notifications or an identity provider. They follow no redirect.
 //!
 //! A proxy that curl would use is the only way. Programs disagree about `HTTP_PROXY` in capitals and about the variable of
-//! the other scheme, and so do the releases 0.2 and 0.3. With only one of those, a message has two ways.
+//! the other scheme. With only one of those, a message has two ways.
 
 use std::error::Error;
 use std::net::IpAddr;

@@ -27,8 +27,6 @@ pub(crate) struct Held {
 struct Hold {
     /// The number of this node, which the registration names.
     node: u32,
-    /// Whether an operator has removed the instance at format level 2, whose tombstones can't say so.
-    is_hidden: bool,
     /// The stamp with which the first registration has taken effect. An end before it is that of an earlier process.
     since: Option<Stamp>,
     /// Whether a client has deregistered the instance, and no holder has given a sign of life since.
@@ -47,20 +45,6 @@ struct Refused {
 impl Held {
     pub(crate) fn contains(&self, key: &InstanceKey) -> bool {
         self.keys.read().contains_key(key)
-    }
-
-    pub(crate) fn is_hidden(&self, key: &InstanceKey) -> bool {
-        self.keys.read().get(key).is_some_and(|hold| hold.is_hidden)
-    }
-
-    /// Notes that the listed instance `before` gives way to the tombstone `after` at format level 2. A removal that
-    /// no request has asked for has the successor of the previous stamp, so it is not the work of an operator.
-    pub(super) fn note_tombstone(&self, key: &InstanceKey, before: &Instance, after: &Instance) {
-        if let Some(hold) = self.keys.write().get_mut(key) {
-            let is_asked =
-                after.connected_client().is_none() && after.version.stamp != before.version.stamp.successor();
-            hold.is_hidden = is_asked && before.connected_client().is_some();
-        }
     }
 
     /// Notes that an instance gets this row, or none.
@@ -85,7 +69,7 @@ impl Held {
         let node = sent.connected_client().map_or(NO_NODE, |client| client.node);
         let mut keys = self.keys.write();
         let since = keys.get(&key).and_then(|hold| hold.since);
-        keys.insert(key, Hold { node, is_hidden: false, since, is_left: false });
+        keys.insert(key, Hold { node, since, is_left: false });
     }
 
     pub(crate) fn set_left(&self, key: &InstanceKey, is_left: bool) {

@@ -63,7 +63,7 @@ pub enum PulseResult {
 /// What the last pulse of a peer has said about the peer itself.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Kind {
-    /// There was no pulse, or one of an earlier release.
+    /// There was no pulse, or one without shared addresses.
     #[default]
     NeedsReports,
     CountsPulses,

@@ -278,7 +278,7 @@ mod tests {
     }
 
     fn ended() -> Arc<Instance> {
-        Arc::new(expired(500).removed(parts::State::Ended).into_instance(true))
+        Arc::new(expired(500).removed(parts::State::Ended).into_instance())
     }
 
     fn forget(unlisted: &Unlisted, now_ms: u64) {
@@ -289,7 +289,7 @@ mod tests {
     fn a_node_that_stands_alone_soon_keeps_only_the_last_ended_instance_of_a_service() {
         let unlisted = Unlisted::default();
         unlisted.put(key_at("returned"), ended(), 0);
-        unlisted.put(key_at("returned"), Arc::new(expired(1).into_instance(true)), 0);
+        unlisted.put(key_at("returned"), Arc::new(expired(1).into_instance()), 0);
         ["a", "b", "c"].iter().for_each(|ip| unlisted.put(key_at(ip), ended(), 1));
         assert_eq!(unlisted.overdue(1 + PASSING_MS, 9), []);
         forget(&unlisted, 2 + PASSING_MS);
@@ -323,9 +323,9 @@ mod tests {
         let unlisted = Unlisted::default();
         let mut drained = expired(60_000);
         drained.set([(Field::Enabled, Value::Flag(false))], Stamp { time_us: 1, node: 1 });
-        unlisted.put(key_at("drained"), Arc::new(drained.into_instance(true)), 0);
-        unlisted.put(key_at("hidden"), Arc::new(expired(1).removed(parts::State::Hidden).into_instance(true)), 0);
-        let large = Arc::new(expired(60_000).into_instance(true));
+        unlisted.put(key_at("drained"), Arc::new(drained.into_instance()), 0);
+        unlisted.put(key_at("hidden"), Arc::new(expired(1).removed(parts::State::Hidden).into_instance()), 0);
+        let large = Arc::new(expired(60_000).into_instance());
         (1..=1_000).for_each(|number| unlisted.put(key_at(&number.to_string()), large.clone(), number));
         assert_eq!(unlisted.overdue(1_000, 7).len(), 7);
         forget(&unlisted, 1_000);

@@ -194,8 +194,7 @@ impl AuthProperties {
             return Ok(None);
         }
         let name = format!("the key for tokens ({})", sources.source(TOKEN_KEY));
-        // Earlier releases only read the name of Nacos 1.4. Their clients hold tokens of the generated key, and an
-        // upgrade must not lock them out.
+        // Clients hold tokens of the stored key, and a key under a later name of Nacos must not lock them out.
         if sources.has_other_name(TOKEN_KEY) && own_key.exists() {
             let file = own_key.display();
             sources.warnings.push(format!(
@@ -223,7 +222,7 @@ impl AuthProperties {
         let (header, value) = (self.identity_header.as_str(), self.identity.as_str());
         let is_public = KNOWN_IDENTITIES.iter().any(|(h, v)| h.eq_ignore_ascii_case(header) && *v == value);
         let names = format!("{HEADER_KEY} and {IDENTITY_KEY}");
-        // Earlier releases start with whatever the variables of the image say, and a node is safe without the pair.
+        // The variables of Nacos' image are often left over, and a node is safe without the pair.
         let may_refuse = !(sources.has_other_name(HEADER_KEY) || sources.has_other_name(IDENTITY_KEY));
         let reason = match (header, value) {
             ("", "") => return Ok(None),

@@ -18,7 +18,7 @@ use super::metrics::MetricsSettings;
 use super::outside::{LdapSettings, OidcSettings, TrustProperties};
 use super::tls::{MemberTlsProperties, TlsProperties};
 
-/// Properties of earlier releases that have no effect, each with the reason. They are accepted with a warning, so that
+/// Properties that have no effect any more, each with the reason. They are accepted with a warning, so that
 /// an upgrade needs no change of the configuration.
 pub(super) const RETIRED: [(&str, &str); 3] = [
     ("nacos.naming.data.warmup", "a node without data always waits for the other members"),

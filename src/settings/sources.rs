@@ -401,9 +401,8 @@ fn is_service_link(name: &str, text: &str) -> bool {
     name.contains("_PORT") && ["tcp://", "udp://", "sctp://"].iter().any(|scheme| text.starts_with(scheme))
 }
 
-/// Puts the key for tokens first that an earlier release would take, if it is a good one, and returns whether it is. An
-/// upgrade must not lock out the clients that hold their tokens. The first releases only read the name of Nacos 1.4, and
-/// none before 0.2.0 that of Nacos 3.3.
+/// Puts the key for tokens first that has the oldest of Nacos' names, if it is a good one, and returns whether it is.
+/// Clients may hold tokens of that key, and a leftover key under a later name must not lock them out.
 fn prefer_earlier_name(found: &mut [(Layer, Result<Setting>)]) -> bool {
     let mut prefer = |is_later: fn(&Setting) -> bool| {
         let earlier = found.iter().position(|(_, setting)| !setting.as_ref().is_ok_and(is_later));

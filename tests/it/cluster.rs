@@ -18,6 +18,7 @@ mod links;
 mod lists;
 mod mixed;
 mod names;
+mod outdated;
 mod own_writes;
 mod partition;
 mod raft;

@@ -5,13 +5,6 @@ use regex::Regex;
 use crate::source::{Source, parse, sources};
 use crate::{TRANSPORTS, report};
 
-/// The lines that the released `Step::Write` and `Step::write` need.
-const RELEASED: &[&str] = &[
-    "src/http/call.rs: Write(crate::model::command::Command, Then),",
-    "src/compat/http.rs: use crate::model::command::Command;",
-    "src/compat/http.rs: pub fn write(command: Command) -> Result<Step> {",
-];
-
 /// Returns the lines of code outside of tests that name the type `Command`.
 fn mentions(source: &Source) -> Vec<String> {
     let places = source.idents.iter().filter(|at| at.what == "Command" && !at.test);
@@ -25,14 +18,10 @@ fn unfinished_use_cases(source: &Source) -> Vec<String> {
 }
 
 #[test]
-fn transports_only_name_commands_in_released_items() {
+fn no_transport_names_a_command() {
     let all = sources("src");
-    let mut found: Vec<String> =
+    let found: Vec<String> =
         all.iter().filter(|one| TRANSPORTS.iter().any(|module| one.is_in(module))).flat_map(mentions).collect();
-    for line in RELEASED {
-        assert!(found.iter().any(|one| one == line), "remove this line from RELEASED: {line}");
-    }
-    found.retain(|line| !RELEASED.contains(&line.as_str()));
     report(
         "A transport names the type `Command`. Call a use case, or add one (guide/internals/contributing.md).",
         &found,

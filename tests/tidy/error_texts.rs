@@ -15,7 +15,6 @@ const COMPARISON: &str = concat!(
 const EXCEPTIONS: &[(&str, &str)] = &[
     ("src/cluster/tls.rs", "rustls has no variant for this fault, and only the wording of a message depends on it"),
     ("src/import.rs", "it chooses the punctuation before the text"),
-    ("src/measure/loadgen/generator/engine.rs", "the released GrpcFault reports a timeout as a text"),
 ];
 
 #[test]

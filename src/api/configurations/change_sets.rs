@@ -21,7 +21,6 @@ use crate::auth::access::{Access, Action, Names};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{LabelText, Outcome};
 use crate::model::configuration::{ChangeSet, Condition, Key, Operation, origin};
-use crate::model::format;
 use crate::wire::change_set::{Audience, Entry, Listener, Options, Plan, Request, WRONG_JSON};
 use crate::wire::source::{self, Choice, Source, Wanted};
 
@@ -121,7 +120,6 @@ pub(super) async fn carry_out(app: &App, by: &Publisher, prepared: Prepared) -> 
     if plan.changes_nothing() {
         return Ok(plan);
     }
-    app.members.require_level(format::CHANGE_SETS).map_err(|error| Error::Input(error.message().to_owned()))?;
     let (mut drafts, pieces) = publish::packed(app, by, publications).await?;
     drafts.extend(stored);
     match publish::commit(app, by, drafts, pieces, Condition::Overwrite, Some(terms)).await? {

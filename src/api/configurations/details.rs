@@ -8,9 +8,9 @@ use super::{hotfixes, require};
 use crate::api::App;
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
+use crate::model::Metadata;
 use crate::model::command::Outcome;
 use crate::model::configuration::{Condition, Content, Draft, Key, Terms};
-use crate::model::{Metadata, format};
 use crate::wire::configuration::limits;
 
 /// How often a change is tried while others keep changing the same key.
@@ -31,7 +31,6 @@ pub(crate) async fn change(app: &App, by: &Publisher, key: Key, named: Metadata)
             return Err(Error::Unavailable(format!("a store was damaged, so publish the text of {key} again first")));
         }
         let Some(current) = table.current(&key) else { return Ok(false) };
-        app.members.require_level(format::CHANGE_SETS)?;
         let kept = current.content.details.iter().filter(|(name, _)| named.get(name).is_none());
         let content = Content { details: kept.chain(named.iter()).collect(), ..current.content };
         limits::check_storable(&content.details)?;

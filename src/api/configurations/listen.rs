@@ -129,7 +129,6 @@ pub(crate) struct Listening {
     pub(crate) md5: String,
     /// Whether that is the text that the client would read now.
     pub(crate) is_current: bool,
-    /// Members of earlier releases send none.
     #[serde(default)]
     pub(crate) labels: Metadata,
 }

@@ -16,7 +16,6 @@ use crate::error::Result;
 use crate::model::Row;
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER};
 use crate::model::configuration::RecordKey;
-use crate::model::format;
 use crate::model::settings::SettingKey;
 use crate::wire::change_set::{Options, Origin};
 use crate::wire::source::{Choice, Source};
@@ -56,18 +55,12 @@ pub(in crate::api) fn obstacle(app: &App) -> Option<String> {
 pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future<Output = Result<()>> {
     shared(&app).awaits_preload.store(true, Ordering::Release);
     async move {
-        let knows = |level| app.members.require_level(level).is_ok();
         loop {
             if !is_current(&app).await {
                 tokio::time::sleep(LOOK).await;
-            } else if has_data(&app) || knows(format::CONFIGURATIONS) && !knows(format::CHANGE_SETS) {
-                tracing::info!(
-                    "--preload is not used here, because the cluster has data or members of an earlier release"
-                );
+            } else if has_data(&app) {
+                tracing::info!("--preload is not used here, because the cluster has data");
                 break;
-            } else if !knows(format::CHANGE_SETS) {
-                tracing::info!("--preload waits until all members have been reached");
-                tokio::time::sleep(RETRY).await;
             } else {
                 match fill(&app, preload.clone()?).await {
                     Ok(()) => break,

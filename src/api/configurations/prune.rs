@@ -25,7 +25,6 @@ use crate::commit::date_us;
 use crate::error::Result;
 use crate::model::command::Command;
 use crate::model::configuration::{ConfigurationChange, Signature, TextId};
-use crate::model::format;
 use crate::os::task::spawn_blocking;
 use crate::registry::Registry;
 use crate::settings::ConfigurationSettings;
@@ -54,10 +53,6 @@ impl Node for App {
 
     fn quota_bytes(&self) -> usize {
         self.quota().bytes
-    }
-
-    fn can_name_entries(&self) -> bool {
-        self.members.require_level(format::TRIM).is_ok()
     }
 
     async fn is_current(&self) -> bool {
@@ -96,7 +91,7 @@ pub(crate) async fn run(app: Arc<App>, dir: Option<PathBuf>) {
         let Ok((counted, overdue)) = spawn_blocking(count).await else { return };
         ages = counted;
         if look(&app, &mut suspects).await
-            && let Err(error) = rules::expire(&*app, overdue).await
+            && let Err(error) = rules::erase(&*app, &overdue, Reason::Age).await
         {
             tracing::warn!(%error, "old history of configurations can't be removed now");
         }

@@ -24,7 +24,6 @@ use crate::model::command::{Command, Outcome};
 use crate::model::configuration::{
     Condition, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text, detail, origin,
 };
-use crate::model::format;
 use crate::wire::configuration::Original;
 use crate::wire::configuration::limits::{self, details_bytes};
 
@@ -107,7 +106,7 @@ pub(crate) async fn publish(
     }
     let (drafts, pieces) = packed(app, by, publications).await?;
     check_drafts(&drafts)?;
-    let drafts = drafts.into_iter().map(|draft| variants::for_members(app, draft)).collect::<Result<_>>()?;
+    let drafts = drafts.into_iter().map(variants::with_name).collect();
     commit(app, by, drafts, pieces, condition, None).await.map(taken)
 }
 
@@ -144,7 +143,7 @@ pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, 
     let revision = revision(app, &by.admitted, &key, number)?;
     let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
     if revision.content.variant().is_some() {
-        let draft = variants::for_members(app, copy_of(key, &revision.content))?;
+        let draft = variants::with_name(copy_of(key, &revision.content));
         return commit(app, by, vec![draft], Vec::new(), condition, None).await.map(drop);
     }
     let terms = Terms { message: hotfixes::rollback_of(&key), ..Terms::default() };
@@ -161,10 +160,7 @@ pub(super) async fn apply_without_plan(
     terms: Terms,
 ) -> Result<Vec<Key>> {
     check_drafts(&drafts)?;
-    // Members of an earlier release have no change sets, but they could import, clone and roll back.
-    let has_level = app.members.require_level(format::CHANGE_SETS).is_ok();
-    let terms = (has_level || !terms.labels.is_empty()).then_some(terms);
-    commit(app, by, drafts, pieces, condition, terms).await.map(taken)
+    commit(app, by, drafts, pieces, condition, Some(terms)).await.map(taken)
 }
 
 /// Returns the copies of configurations in `namespace`. Unknown numbers are left out. This is slow work.
@@ -211,7 +207,7 @@ pub(super) async fn commit(
     terms: Option<Terms>,
 ) -> Result<Outcome> {
     let table = app.registry.configurations();
-    // A key keeps its origin. The command has to say so, because members of all releases must make the same of it.
+    // A key keeps its origin. The command has to say so, because a stored Raft log must replay with the same result.
     for Draft { key, content } in drafts.iter_mut().filter(|draft| draft.content.variant().is_none()) {
         if !content.has_mark() && table.current(key).is_some_and(|current| current.content.has_mark()) {
             *content = content.marked(true);
@@ -362,18 +358,7 @@ impl Drop for Promise<'_> {
 /// Removes configurations with their variants. It is no error if one doesn't exist.
 pub(crate) async fn remove(app: &App, by: &Publisher, keys: BTreeSet<Key>) -> Result<()> {
     keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
-    if lacks_level(app) {
-        return Ok(());
-    }
     by.run(app, ConfigurationChange::Remove(keys.into_iter().collect(), by.signature(app))).await.map(drop)
-}
-
-/// Whether a member of an earlier release keeps the cluster from having configurations. A removal then succeeds, as it
-/// does on that member.
-pub(super) fn lacks_level(app: &App) -> bool {
-    app.consensus.as_ref().is_some_and(|group| group.has_caught_up() && group.has_leader())
-        && !app.registry.configurations().is_used()
-        && app.members.require_level(format::CONFIGURATIONS).is_err()
 }
 
 /// Lets the nodes say "not found" again after a store was damaged. Only an admin may decide that.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::cluster::links::Link;
 use crate::consensus::DISMISSED;
+use crate::model::member::OUTDATED;
 
 /// How long the committer may stand still, and how long most members may be out of touch, in ms.
 const PATIENCE_MS: u64 = 5_000;
@@ -27,6 +28,8 @@ pub(crate) enum Trouble {
     Behind,
     Dismissed,
     Refused,
+    /// The peers that run are outdated, so this member refuses them.
+    Outdated,
     Foreign,
     /// This node is a cluster of its own, and was started to join another one.
     Separate,
@@ -44,6 +47,7 @@ impl fmt::Display for Trouble {
             Self::Behind => "this member is behind the others in the Raft log",
             Self::Dismissed => DISMISSED,
             Self::Refused => "the other members refuse this one; check their member lists, DNS and the server identity",
+            Self::Outdated => return write!(f, "another member {OUTDATED}"),
             Self::Foreign => "most listed members are of another cluster than this data folder; check it, and DNS",
             Self::Separate => {
                 "most listed nodes belong to another cluster; correct the list, or to join them, back this node up, stop it and \
@@ -100,15 +104,17 @@ impl Signs {
     fn out_of_touch(&self) -> Option<Trouble> {
         let links = || self.links.iter().flatten();
         let reaches_us =
-            |link: &Link| *link == Link::Older || link.pulse().is_some_and(|pulse| pulse.reaches.contains(&self.own));
+            |link: &Link| *link == Link::NoPulse || link.pulse().is_some_and(|pulse| pulse.reaches.contains(&self.own));
         let is_reached = links().any(reaches_us);
         if self.is_among_strangers() {
             Some(if self.is_separate { Trouble::Separate } else { Trouble::Foreign })
+        } else if !is_reached && links().any(|link| *link == Link::Outdated) {
+            Some(Trouble::Outdated)
         } else if !is_reached && links().any(|link| matches!(link, Link::Refuses { .. })) {
             Some(Trouble::Refused)
-        } else if self
-            .are_most(|link| matches!(link, None | Some(Link::Silent | Link::Refuses { .. } | Link::Foreign { .. })))
-        {
+        } else if self.are_most(|link| {
+            matches!(link, None | Some(Link::Silent | Link::Refuses { .. } | Link::Foreign { .. } | Link::Outdated))
+        }) {
             Some(Trouble::CutOff)
         } else {
             (!is_reached && links().any(|link| link.pulse().is_some())).then_some(Trouble::Unreached)
@@ -117,7 +123,8 @@ impl Signs {
 
     fn has_better(&self) -> bool {
         let is_fit = |link: &Link| {
-            matches!(link, Link::Older | Link::Refuses { is_ready: true })
+            matches!(link, Link::NoPulse | Link::Refuses { is_ready: true })
+                || (*link == Link::Outdated && self.are_most(|link| link == Some(&Link::Outdated)))
                 || (matches!(link, Link::Foreign { is_ready: true, .. }) && self.is_among_strangers())
                 || link.pulse().is_some_and(|pulse| pulse.trouble.is_none())
         };
@@ -239,7 +246,10 @@ mod tests {
     fn the_links_decide_about_the_trouble_and_about_the_clients() {
         let cases = [
             ([Link::Absent, Link::Absent], None),
-            ([Link::Silent, Link::Older], None),
+            ([Link::Silent, Link::NoPulse], None),
+            ([Link::Outdated, Link::Outdated], Some((Trouble::Outdated, true))),
+            ([Link::Outdated, Link::Absent], Some((Trouble::Outdated, false))),
+            ([Link::Outdated, peer(None, 0, "me")], None),
             ([Link::Absent, Link::Foreign { is_ready: true, has_cluster: true }], None),
             (
                 [true, false].map(|is_ready| Link::Foreign { is_ready, has_cluster: true }),

@@ -473,7 +473,7 @@ pub fn by_address(entries: Vec<(InstanceKey, Instance)>) -> Result<Vec<(Instance
             Some(_) => return Err(Error::Input(format!("a batch may have {MAX_ENTRIES} entries for one address"))),
         }
     }
-    Ok(all.into_iter().map(|(key, parts)| (key, parts.into_instance(true))).collect())
+    Ok(all.into_iter().map(|(key, parts)| (key, parts.into_instance())).collect())
 }
 
 /// Returns whether the port of a connected client's instance has been open, or `None` if the instance is new.

@@ -5,10 +5,9 @@
 
 use super::meant::{Choice, exists, meant};
 use super::{Dialect, Request, address_of, checked_weight};
-use crate::api::App;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Patch};
-use crate::model::{Instance, InstanceKey, Metadata, format};
+use crate::model::{Instance, InstanceKey, Metadata};
 use crate::registry::Registry;
 use crate::wire::number;
 
@@ -164,26 +163,11 @@ fn rewritten(registry: &Registry, key: InstanceKey, named: Patch) -> Result<Comm
     Ok(replacement(key, instance))
 }
 
-/// Without keys, a patch does the same, and members of all releases know that.
+/// Without keys, a patch does the same, and its stored form has a lower format level.
 fn amendment(key: InstanceKey, named: Patch) -> Command {
     let has_keys = named.metadata.iter().flatten().any(|keys| !keys.is_empty());
     let named = Patch { healthy: None, metadata: named.metadata.filter(|_| has_keys), ..named };
     if has_keys { Command::Amend(address_of(key), named) } else { Command::Patch(address_of(key), named) }
-}
-
-/// Rewrites an amendment of a persistent instance while a member can't read it in the Raft log. This node then adds the
-/// other keys itself, so a key that another request adds at the same time may be lost.
-pub(super) fn for_all_members(app: &App, command: Command) -> Command {
-    let Command::Amend(address, named) = command else { return command };
-    let is_unknown = |_: &_| app.members.require_level(format::AMEND).is_err();
-    let Some(known) = app.registry.find(&address.instance_key(false)).filter(is_unknown) else {
-        return Command::Amend(address, named);
-    };
-    let known = known.instance();
-    // The committer keeps the other keys of a detached instance by itself.
-    let kept = known.metadata.iter().filter(|_| !known.is_detached());
-    let metadata = Some(Some(kept.chain(named.metadata.iter().flatten()).flat_map(Metadata::iter).collect()));
-    Command::Patch(address, Patch { metadata, ..named })
 }
 
 #[cfg(test)]

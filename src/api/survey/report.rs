@@ -1,11 +1,11 @@
 //! Answers the question of a survey for this node alone. Questions and reports travel between members as JSON.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::clients::{self, Connection, Visible};
+use super::clients::{self, Connection};
 use super::machines::{self, Machines};
 use crate::alarms::incidents::{self, Sight};
 use crate::alarms::notifications::{Progress, Token};
@@ -28,11 +28,6 @@ pub(crate) enum Question {
     SubscribersLike(ServiceKey),
     /// The number of subscribers of each service.
     SubscriberCounts { namespace: String },
-    /// The first `limit` clients that match the text `filter`, each with its first few services. Only members before
-    /// 0.7.0 ask this question and the next.
-    Clients { visible: Visible, filter: String, limit: usize },
-    /// The client whose connection comes from `address`, with all its services.
-    Client { visible: Visible, address: SocketAddr },
     /// The clients that have registered an instance, and why its check fails.
     Instance(InstanceKey),
     /// The clients that listen to a configuration.
@@ -59,6 +54,8 @@ pub(crate) struct Report {
     pub(super) subscribers: Vec<Subscriber>,
     pub(super) subscriber_counts: Vec<(Arc<str>, usize)>,
     pub(super) clients: Vec<Connection>,
+    /// This is always 0. A member of 0.7.0 can't read a report without the field.
+    #[serde(default)]
     pub(super) client_count: usize,
     pub(super) failed_check: Option<FailedCheck>,
     #[serde(default)]
@@ -90,12 +87,6 @@ impl Question {
                 let counts = app.push.counts().into_iter().filter(|(key, _)| *key.namespace == **namespace);
                 report.subscriber_counts = counts.map(|(key, count)| (key.name, count)).collect();
             }
-            Self::Clients { visible, filter, limit } => {
-                report.clients = clients::matching(app, visible, filter);
-                report.client_count = report.clients.len();
-                report.clients.truncate(*limit);
-            }
-            Self::Client { visible, address } => report.clients = clients::at(app, visible, *address),
             Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
             Self::Machines(wanted) => report.machines = wanted.on_this_node(app),
             Self::Load => report.load = Some(Load::of(app)),

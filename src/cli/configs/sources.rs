@@ -91,7 +91,7 @@ pub(super) fn request(
             Origin::Namespace(server.id_of(from)?)
         }
         None => {
-            // What the server doesn't need is not sent, because release 0.2 would refuse it.
+            // What the server doesn't need is not sent.
             let mut source = read_for(server, flags, source, &mut choice)?;
             source.of_applications.clear();
             source.past.clear();

@@ -183,5 +183,5 @@ fn special_values(instance: &Instance, with_metadata: bool) -> Option<String> {
 fn connected(first: &Instance, further: impl Iterator<Item = Instance>, holder: &Holder) -> Instance {
     let entry = |instance: &Instance| Entry { app: holder.app.clone(), ..Entry::of(instance) };
     let further = further.map(|instance| entry(&instance)).collect();
-    Parts { further, ..Parts::new(entry(first), holder.client.clone()) }.into_instance(true)
+    Parts { further, ..Parts::new(entry(first), holder.client.clone()) }.into_instance()
 }

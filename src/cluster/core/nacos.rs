@@ -411,7 +411,7 @@ impl Core {
             let instance = match mine.as_deref().filter(|mine| !mine.removed).and_then(Parts::of) {
                 Some(mut parts) => {
                     parts.follow(&Entry::of(&instance), new.stamp);
-                    Arc::new(parts.into_instance(self.registry.has_layers()))
+                    Arc::new(parts.into_instance())
                 }
                 None => instance,
             };

@@ -10,7 +10,7 @@
 //! A comparison also tells the peers which clients are alive. Only the owner of a service receives the heartbeats of
 //! clients, but every node has to know when a client stops. If the owner and a peer have equal data, the peer concludes
 //! that the owner has received recent heartbeats for all healthy instances. The owner names the exceptions explicitly.
-//! This doesn't apply to connected clients, except for peers of earlier releases (`registry::leases`).
+//! This doesn't apply to connected clients, unless a peer needs reports about them (`registry::leases`).
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

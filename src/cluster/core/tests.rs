@@ -38,7 +38,7 @@ impl Node {
         };
         let members = Arc::new(Members::new(member(own), others.iter().map(|other| member(other)), 3));
         for other in others {
-            let extend = Extend { nacre: Some(1), version: Some("1.4.8".into()), ..Default::default() };
+            let extend = crate::model::fixtures::report_of_level(crate::model::format::KNOWN);
             members.note_report(other, extend, 1);
         }
         let registry = Arc::new(Registry::of_member());

@@ -1,6 +1,7 @@
 //! Tests of the states of members, and of who is one.
 
 use super::*;
+use crate::model::fixtures::report_of_level;
 
 fn three(max_failures: u32) -> Members {
     let others = [2, 3].map(|n| Member::new(&format!("10.0.0.{n}"), 8848));
@@ -148,17 +149,41 @@ fn a_list_without_a_voter_waits_until_one_of_its_entries_votes() {
 
 #[test]
 fn only_a_node_that_has_joined_holds_back_a_level() {
+    let (members, next) = (voting(), format::FLOOR + 1);
+    for voter in ["10.0.0.2:8848", "10.0.0.3:8848"] {
+        members.note_report(voter, report_of_level(next), 0);
+    }
+    members.replace(nodes(&[1, 2, 3, 4]));
+    members.note_report("10.0.0.4:8848", report_of_level(format::FLOOR), 0);
+    assert_eq!(members.require_level(next), Ok(()));
+    members.note_report("10.0.0.2:8848", report_of_level(format::FLOOR), 0);
+    assert!(members.require_level(next).unwrap_err().message().ends_with("first: 10.0.0.2:8848"));
+}
+
+#[test]
+fn a_member_below_the_floor_is_down_until_it_reports_an_upgrade() {
+    let (members, peer) = (voting(), "10.0.0.2:8848");
+    let standing = || (members.is_outdated(peer), members.state(peer).unwrap(), members.knows_level_in_use(peer));
+    // The first two releases report no level.
+    let without_level = Extend { others: Vec::new(), ..report_of_level(0) };
+    for report in [without_level, report_of_level(format::FLOOR - 1)] {
+        members.note_report(peer, report, 0);
+        members.note_success(peer);
+        assert_eq!(standing(), (true, State::Down, false));
+        assert_eq!(members.require_level(format::FLOOR), Ok(()), "it holds back nothing");
+        members.note_report(peer, report_of_level(format::FLOOR), 0);
+        assert_eq!(standing(), (false, State::Up, true));
+    }
+    members.note_report(peer, Extend { version: Some("1.4.8".into()), ..Extend::default() }, 0);
+    assert_eq!((members.is_outdated(peer), members.state(peer)), (false, Some(State::Up)), "a Nacos node has no level");
+}
+
+#[test]
+fn a_member_that_has_not_reported_knows_the_floor_whatever_was_stored() {
     let members = voting();
-    let report_old = |address| members.note_report(address, Extend { nacre: Some(1), ..Extend::default() }, 0);
-    members.replace(nodes(&[1, 2, 4]));
-    report_old("10.0.0.4:8848");
-    assert_eq!(members.require_level(format::KNOWN), Ok(()));
-    assert!(!members.knows_level_in_use("10.0.0.4:8848"));
-    members.set_voters(addresses(&nodes(&[1, 5])));
-    assert_eq!(members.require_level(format::KNOWN), Ok(()), "a new voter has the level before its first report");
-    report_old("10.0.0.2:8848");
-    assert!(members.require_level(format::KNOWN).unwrap_err().message().ends_with("first: 10.0.0.2:8848"));
-    assert!(members.knows_level_in_use("10.0.0.4:8848"));
+    members.assume_levels(&[("10.0.0.2:8848".to_owned(), format::BASE)].into());
+    assert!(!members.is_outdated("10.0.0.2:8848") && members.knows_level_in_use("10.0.0.2:8848"));
+    assert_eq!(members.joined_levels().get("10.0.0.2:8848"), Some(&format::FLOOR));
 }
 
 #[test]

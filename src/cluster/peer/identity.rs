@@ -1,8 +1,8 @@
 //! Keeps two clusters apart, even if they share their secret and one gets an address of the other.
 //!
 //! The *identity* of a cluster is the random number of its first Raft group. It is stored with the Raft log, so no backup
-//! has it. Every request between members names it. A member that has no log yet has none, and neither has one of release
-//! 0.2.0. Whatever the identities are, a node only deals with the nodes that it takes for members.
+//! has it. Every request between members names it. A member that has no log yet has none. Whatever the identities are, a
+//! node only deals with the nodes that it takes for members.
 
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 
@@ -24,6 +24,8 @@ pub(crate) enum Rebuff {
     Unlisted,
     /// The sender has the data of this cluster, but is no member. It only learns the state of the Raft group.
     Outsider,
+    /// The sender is an [outdated](crate::model::member::Member::is_outdated) member.
+    Outdated,
 }
 
 /// Returns the value of the [`HEADER`] for this node.
@@ -31,7 +33,7 @@ pub(crate) fn header(members: &Members) -> HeaderValue {
     members.identity().map_or(NONE, HeaderValue::from)
 }
 
-/// Returns the value of the [`HEADER`] in a rebuff, which doesn't give the identity away. 0.6.0 always sends `other`.
+/// Returns the value of the [`HEADER`] in a rebuff, which doesn't give the identity away.
 pub(crate) fn rebuff_header(members: &Members) -> HeaderValue {
     if members.identity().is_some() { HeaderValue::from_static("other") } else { NONE }
 }
@@ -46,6 +48,11 @@ pub(super) fn rebuff_status(status: u16, headers: &HeaderMap) -> Option<u16> {
 #[inline]
 pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Result<(), Rebuff> {
     let Some(source) = headers.get(REQUEST_SOURCE) else { return Ok(()) };
+    // No outdated member knows the header. An upgraded one is heard at once, and any member's report says what it is.
+    let may_be_outdated = !headers.contains_key(HEADER) && !path.ends_with(super::request::REPORT);
+    if may_be_outdated && source.to_str().is_ok_and(|source| members.is_outdated(source)) {
+        return Err(Rebuff::Outdated);
+    }
     let is_of_nacre = headers.contains_key(HEADER) || path.ends_with(super::request::SYNC);
     if !is_of_nacre || path.ends_with(super::pulse::READINESS) {
         return Ok(());

@@ -13,6 +13,7 @@ use crate::cluster::links::Link;
 use crate::cluster::message::{Answer, CLUSTERLESS, FOREIGN, Failure, Request};
 use crate::model::format;
 use crate::model::member::{Member, State};
+use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::registry::PulseResult;
 
@@ -64,7 +65,7 @@ impl Peers {
                     }
                     Link::Foreign { is_ready: self.is_ready(&address).await, has_cluster: status == FOREIGN }
                 }
-                Err(Failure::Status(..)) => Link::Older,
+                Err(Failure::Status(..)) => Link::NoPulse,
                 Err(Failure::Broken(_)) => Link::Silent,
             };
             let is_settling =
@@ -95,14 +96,17 @@ impl Peers {
 
     async fn ask_link(&self, member: &Member) -> Result<Link, Failure> {
         let address = member.address();
-        if member.format_level() < format::LAYERS {
-            if member.state == State::Up && member.extend.version.is_some() {
-                return Ok(Link::Older);
+        if member.format_level() < format::FLOOR {
+            if member.state == State::Up && member.is_nacos() {
+                return Ok(Link::NoPulse);
             }
             // A Nacos node must only get requests that it knows.
-            let answer = self.call(&address, &Request::Own).await?;
-            if !matches!(answer, Answer::Member(told) if told.format_level() >= format::LAYERS) {
-                return Ok(Link::Older);
+            let Answer::Member(told) = self.call(&address, &Request::Own).await? else { return Ok(Link::NoPulse) };
+            if told.is_outdated() != member.is_outdated() {
+                self.members.note_report(&address, told.extend.clone(), wall_now_ms());
+            }
+            if told.format_level() < format::FLOOR {
+                return Ok(if told.is_outdated() { Link::Outdated } else { Link::NoPulse });
             }
         }
         let outgoing = Outgoing::get([&self.context, PATH].concat(), BOUNDS);

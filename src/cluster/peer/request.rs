@@ -20,6 +20,10 @@ const GZIP: HeaderValue = HeaderValue::from_static("gzip");
 const VERSION: &str = "1.4.8";
 /// The path for the messages between nacre nodes.
 pub(super) const SYNC: &str = "/v1/core/cluster/sync";
+/// The path at which a member takes the report of another one.
+pub(super) const REPORT: &str = "/v1/core/cluster/report";
+/// The path at which a member describes itself.
+pub(super) const OWN: &str = "/v1/core/cluster/self";
 /// Members regularly report to each other that they are alive. Nacos recognises such a report by this header.
 const SERVER: HeaderName = HeaderName::from_static("nacos-server");
 /// Serialising more instances than this takes longer than a millisecond. Other tasks on the same thread would have to
@@ -55,8 +59,8 @@ const FETCH_ALL_BYTES: usize = 512 << 20;
 pub(super) fn outgoing(context: &str, request: &Request) -> Outgoing {
     let path = |path| Query::of(&[context, path], 200);
     let (method, target, total, max_answer_bytes) = match request {
-        Request::Report(_) => (Method::POST, path("/v1/core/cluster/report"), REPORT_TIMEOUT, SMALL_BYTES),
-        Request::Own => (Method::GET, path("/v1/core/cluster/self"), REPORT_TIMEOUT, SMALL_BYTES),
+        Request::Report(_) => (Method::POST, path(REPORT), REPORT_TIMEOUT, SMALL_BYTES),
+        Request::Own => (Method::GET, path(OWN), REPORT_TIMEOUT, SMALL_BYTES),
         Request::Sync(_) => (Method::POST, path(SYNC), USUAL_TIMEOUT, encoding::MAX_BYTES),
         Request::Leave(_) => {
             let target = path("/v1/core/cluster/server/leave").with("notifyOtherMembers", "false");

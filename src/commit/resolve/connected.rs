@@ -23,7 +23,7 @@ fn assemble(registry: &Registry, mut parts: Parts) -> Instance {
     if !registry.is_member() {
         parts.over.forget_history();
     }
-    parts.into_instance(registry.has_layers())
+    parts.into_instance()
 }
 
 /// Returns a step that stores `parts` with the stamp of the request as their version.
@@ -169,13 +169,10 @@ pub(super) fn bury(registry: &Registry, key: &InstanceKey, seen: Stamp) -> Resol
 
 /// Lets `change` work on the override of an instance.
 pub(super) fn edit(registry: &Registry, key: &InstanceKey, change: impl FnOnce(&mut Parts)) -> Result<Resolved> {
-    let has_layers = registry.has_layers();
-    // At level 2 a change needs a new version, which would bring an expired instance back.
-    let is_open = |parts: &Parts| parts.state == State::Registered && (has_layers || !parts.version.is_expired());
+    let is_open = |parts: &Parts| parts.state == State::Registered;
     let mut parts = known(registry, key).filter(is_open).ok_or_else(|| Refusal::UnknownInstance.about(""))?;
     change(&mut parts);
-    let step = if has_layers { put_versioned(registry, key, parts, 0) } else { put_stamped(registry, key, parts) };
-    Resolved::steps(vec![step])
+    Resolved::steps(vec![put_versioned(registry, key, parts, 0)])
 }
 
 /// Overrides what `patch` names.
@@ -225,11 +222,10 @@ fn keys_of(metadata: &Metadata) -> impl Iterator<Item = (Field, Value)> {
 }
 
 /// Adds to the copy `winner` what the copy `loser` knows about the override. Returns `None` if that is nothing new.
-pub(super) fn join(registry: &Registry, winner: &Instance, loser: &Instance) -> Option<Instance> {
-    let has_layers = registry.has_layers() || winner.layers().or(loser.layers()).is_some();
-    // A living copy of level 2 has no marks, so the later version says everything.
+pub(super) fn join(winner: &Instance, loser: &Instance) -> Option<Instance> {
+    // A living copy without layers has no marks, so the later version says everything.
     let has_news = loser.layers().is_some() || loser.state() != Some(State::Registered);
-    if !has_layers || !has_news || winner == loser {
+    if !has_news || winner == loser {
         return None;
     }
     let mut parts = Parts::of(winner)?;
@@ -243,13 +239,13 @@ pub(super) fn join(registry: &Registry, winner: &Instance, loser: &Instance) -> 
     } else {
         parts.over.join(loser.layers()?.over.clone());
     }
-    (parts.over != before).then(|| parts.into_instance(true))
+    (parts.over != before).then(|| parts.into_instance())
 }
 
 /// Hashes an instance without its marks. This decides between copies of one version, whichever marks they have met.
 pub(super) fn bare_fingerprint(instance: &Instance) -> u64 {
     match instance.layers().and_then(|_| Parts::of(instance)) {
-        Some(parts) => fingerprint(&Parts { over: Override::default(), ..parts }.into_instance(true)),
+        Some(parts) => fingerprint(&Parts { over: Override::default(), ..parts }.into_instance()),
         None => fingerprint(instance),
     }
 }

@@ -307,7 +307,7 @@ pub(super) fn change_metadata(
             keys.iter().filter(|key| seen.insert(*key)).cloned().collect()
         }
     };
-    // Persistent instances don't count, because members of all releases must come to the same result for them.
+    // Persistent instances don't count, because a stored Raft log must replay with the same result.
     check_added(change, keys.iter().filter(|key| key.ephemeral).count())?;
     keys.sort_by_key(|key| key.ephemeral);
     let mut steps = Vec::with_capacity(keys.len());

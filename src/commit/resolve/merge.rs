@@ -183,13 +183,13 @@ impl Merger<'_> {
     /// this node would store and send its own copy again for each answer of a member that is behind.
     fn is_newer(&self, theirs: &Instance, mine: &Instance) -> bool {
         let is_mine = |joined: Instance| fingerprint(&joined) == fingerprint(mine);
-        let lacks_marks = || connected::join(self.registry, theirs, mine).is_some_and(is_mine);
+        let lacks_marks = || connected::join(theirs, mine).is_some_and(is_mine);
         compare(theirs, mine) == Ordering::Greater && !(theirs.version == mine.version && lacks_marks())
     }
 
     /// Joins the overrides of two copies, one of which is that of `fact`. Returns `None` if `winner` stays as it is.
     fn join(&mut self, fact: &Fact, winner: &Instance, loser: &Instance) -> Option<Arc<Instance>> {
-        let joined = Arc::new(connected::join(self.registry, winner, loser)?);
+        let joined = Arc::new(connected::join(winner, loser)?);
         if check_size(&Row::Instance(fact.key.clone(), Some(joined.clone()))).is_err() {
             let service = &*fact.key.service.name;
             tracing::warn!(

@@ -20,7 +20,6 @@ impl Members {
         let mut members = Self(Default::default(), 0);
         for registry in &members.0 {
             registry.unlisted().keep();
-            registry.allow_layers(true);
         }
         members.register(HOLDER);
         members.compare();

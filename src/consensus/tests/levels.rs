@@ -6,8 +6,9 @@ use openraft::{CommittedLeaderId, EntryPayload, Vote};
 use super::*;
 use crate::consensus::entry::{CommandList, CommandOutcome, EncodedCommand};
 use crate::consensus::types::{Entry, Position};
-use crate::model::format::{BASE, KNOWN};
-use crate::model::member::{Extend, FORMAT_LEVEL};
+use crate::model::fixtures::report_of_level;
+use crate::model::format::{FLOOR, KNOWN};
+use crate::model::member::Extend;
 use crate::store::raft_log::{RaftLogUpdate, Snapshot};
 
 fn unreadable_commands() -> [EncodedCommand; 4] {
@@ -73,20 +74,17 @@ fn later_data_in_the_raft_log_stop_the_start() {
 #[test]
 fn a_level_is_used_when_all_members_have_reported_it() {
     let members = Members::new(member(1), [2, 3, 4].map(member), 3);
-    let report = |number, level: Option<u8>| {
-        let others = level.map(|level| (FORMAT_LEVEL.to_owned(), level.to_string())).into_iter().collect();
-        members.note_report(&address(number), Extend { nacre: Some(1), others, ..Extend::default() }, 0);
-    };
+    let report = |number, level| members.note_report(&address(number), report_of_level(level), 0);
     let behind =
-        || members.require_level(BASE + 1).map_err(|error| error.message().split_once(": ").unwrap().1.to_owned());
+        || members.require_level(FLOOR + 1).map_err(|error| error.message().split_once(": ").unwrap().1.to_owned());
     members.note_report(&address(4), Extend { version: Some("1.4.8".into()), ..Extend::default() }, 0);
-    assert_eq!(members.own().extend.others, [(FORMAT_LEVEL.to_owned(), KNOWN.to_string())]);
-    assert_eq!(members.require_level(BASE), Ok(()));
+    assert_eq!(members.own().format_level(), KNOWN);
+    assert_eq!(members.require_level(FLOOR), Ok(()));
     assert_eq!(behind(), Err(format!("{}, {}", address(2), address(3))));
-    report(2, Some(BASE + 2));
+    report(2, FLOOR + 2);
     assert_eq!(behind(), Err(address(3)));
-    report(3, Some(BASE + 1));
+    report(3, FLOOR + 1);
     assert_eq!(behind(), Ok(()));
-    report(2, None);
+    report(2, FLOOR);
     assert_eq!(behind(), Err(address(2)));
 }

@@ -1,7 +1,4 @@
 //! Handles the requests to `/v1/cs/variants`, which Nacos doesn't have.
-//!
-//! The console changes variants only here. Behind a load balancer its request may reach a member of an earlier release,
-//! and at `/v1/cs/configs` that would ignore the rule and change the text of every client.
 
 use serde_json::{Map, json};
 

@@ -69,7 +69,7 @@ impl World {
 
     /// Makes this node believe that the member at `address` is a nacre node, not a Nacos node.
     fn meet_nacre(&self, address: &str) {
-        let extend = crate::model::member::Extend { nacre: Some(1), ..Default::default() };
+        let extend = crate::model::fixtures::report_of_level(crate::model::format::KNOWN);
         self.members().note_report(address, extend, 1);
     }
 

@@ -161,7 +161,7 @@ async fn a_node_without_data_refuses_clients() {
 }
 
 #[tokio::test]
-async fn a_wide_name_waits_until_every_member_keeps_it() {
+async fn a_wide_name_is_refused_while_a_member_is_a_nacos_node() {
     let world = World::of_three();
     world.app.registry.unlisted().keep();
     let report = |address, extend| world.app.members.note_report(address, extend, 0);
@@ -172,7 +172,6 @@ async fn a_wide_name_waits_until_every_member_keeps_it() {
     };
     let current = Extend { nacre: Some(1), ..world.app.members.own().extend };
     report("10.0.0.2:8848", current.clone());
-    assert!(create().await.unwrap_err().message().ends_with("first: 10.0.0.3:8848"));
     report("10.0.0.3:8848", Extend { version: Some("1.4.8".into()), ..Extend::default() });
     assert!(create().await.unwrap_err().message().starts_with("dom name"));
     report("10.0.0.3:8848", current);

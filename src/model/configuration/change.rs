@@ -24,7 +24,7 @@ pub enum ConfigurationChange {
     },
     /// Removes configurations with their variants. Their history stays. No key occurs twice.
     Remove(Vec<Key>, Signature),
-    /// Removes a beta text without an entry in the history, as members of format level 4 do.
+    /// Removes a beta text without an entry in the history, as Raft logs of format level 4 do.
     StopBeta(Key),
     /// Removes old history, and the texts that nothing points at afterwards.
     Prune {

@@ -85,23 +85,6 @@ impl Configurations {
         namespaces.into_values().collect()
     }
 
-    /// Returns the entries with the lowest numbers that free about `bytes`. Members of format level 4 can only remove
-    /// history in this order.
-    pub(crate) fn lowest(&self, bytes: usize) -> Vec<(Key, u64)> {
-        let tables = self.0.read();
-        let mut freed = 0;
-        let mut chosen = Vec::new();
-        for (number, key) in &tables.by_age {
-            let revision = tables.entries.get(key).and_then(|entry| entry.revision(*number));
-            freed += revision.map_or(0, |revision| tables.bytes_of(key, &revision));
-            chosen.push((key.clone(), *number));
-            if freed >= bytes {
-                break;
-            }
-        }
-        chosen
-    }
-
     /// Returns how many bytes become free with `entries`. A text only counts if its last pointer is among them.
     pub(crate) fn freed_by(&self, entries: &[(Key, u64)]) -> usize {
         let bytes = |row: RecordKey| match (self.get(&row), row) {

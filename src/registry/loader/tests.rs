@@ -29,7 +29,7 @@ fn row() -> impl Strategy<Value = Row> {
             7 => Instance { id: Some("0".into()), ..Instance::default() },
             8 => {
                 let parts = Parts::of(&connected_to(1)).unwrap();
-                Parts { further: vec![parts.first.clone()], ..parts }.into_instance(true)
+                Parts { further: vec![parts.first.clone()], ..parts }.into_instance()
             }
             9..30 => connected_to(kind.into()),
             _ => with_metadata(&[(BEAT_TIMEOUT_KEY, &format!("{kind}000"))]),
@@ -45,7 +45,7 @@ fn state(registry: &Registry) -> Vec<String> {
         registry.key_for_change(key)
     });
     let counts = [registry.instance_count(), registry.service_count(), registry.row_count()];
-    let mut state = vec![format!("{:?}", (instances_in(registry.rows()), counts, spellings, registry.has_layers()))];
+    let mut state = vec![format!("{:?}", (instances_in(registry.rows()), counts, spellings))];
     for service in registry.services() {
         let clusters = Vec::from_iter(service.clusters().into_iter().map(|cluster| (cluster.name, cluster.instances)));
         let slots = Vec::from_iter(service.view().slots.iter().map(|slot| (slot.digest(), slot.lateness_ms())));

@@ -69,7 +69,6 @@ impl Node {
         let registry = Arc::new(Registry::default());
         if count > 1 {
             registry.unlisted().keep();
-            registry.allow_layers(true);
         }
         let rows = (0..ADDRESSES).map(|address| Row::Instance(records::key(address), disk.rows[address].clone()));
         direct::restore(&registry, rows.filter(|row| !row.is_removal()), now_ms);

@@ -6,7 +6,6 @@
 //! | the quota's setting is exceeded | history until a tenth of the quota is free |
 //! | the disks carry less than there is | about as much as each new publication adds |
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
@@ -52,8 +51,6 @@ pub(in crate::api) trait Node {
     fn settings(&self) -> &ConfigurationSettings;
     /// Returns the quota in force.
     fn quota_bytes(&self) -> usize;
-    /// Whether all members know [`ConfigurationChange::Trim`].
-    fn can_name_entries(&self) -> bool;
     async fn is_current(&self) -> bool;
     async fn erase(&self, change: ConfigurationChange, entries: usize, reason: Reason) -> Result<()>;
 }
@@ -106,15 +103,15 @@ impl Pruner {
 async fn free(node: &impl Node, bytes: usize, reason: Reason) -> Result<usize> {
     let mut freed = 0;
     while freed < bytes {
-        let (registry, can_name) = (node.registry().clone(), node.can_name_entries());
+        let registry = node.registry().clone();
         let choose = move || {
             let table = registry.configurations();
-            let chosen = if can_name { table.to_trim(bytes - freed) } else { table.lowest(bytes - freed) };
+            let chosen = table.to_trim(bytes - freed);
             (table.freed_by(&chosen), chosen)
         };
         let chosen = spawn_blocking(choose).await;
         let (size, chosen) = chosen.map_err(|_| Error::Unavailable("the node is stopping".into()))?;
-        erase(node, &chosen, can_name, reason).await?;
+        erase(node, &chosen, reason).await?;
         freed += size;
         if chosen.last().is_none_or(|(key, number)| node.registry().configurations().revision(key, *number).is_some()) {
             break;
@@ -123,25 +120,10 @@ async fn free(node: &impl Node, bytes: usize, reason: Reason) -> Result<usize> {
     Ok(freed)
 }
 
-/// Erases the entries that are `overdue`, which are in the order of their numbers.
-pub(super) async fn expire(node: &impl Node, mut overdue: Vec<(Key, u64)>) -> Result<()> {
-    let can_name = node.can_name_entries();
-    if !can_name {
-        let lowest = node.registry().configurations().oldest(u64::MAX, overdue.len() + 1);
-        let is_overdue: HashSet<_> = overdue.iter().collect();
-        let first_kept = lowest.iter().find(|entry| !is_overdue.contains(entry)).map(|(_, number)| *number);
-        overdue.retain(|(_, number)| first_kept.is_none_or(|kept| *number < kept));
-    }
-    erase(node, &overdue, can_name, Reason::Age).await
-}
-
-async fn erase(node: &impl Node, entries: &[(Key, u64)], can_name: bool, reason: Reason) -> Result<()> {
+/// Erases these entries of the history.
+pub(super) async fn erase(node: &impl Node, entries: &[(Key, u64)], reason: Reason) -> Result<()> {
     for entries in entries.chunks(MAX_TRIMMED) {
-        let change = match entries.last() {
-            Some((_, up_to)) if !can_name => ConfigurationChange::Prune { up_to: *up_to, unused: Vec::new() },
-            _ => ConfigurationChange::Trim(entries.to_vec()),
-        };
-        node.erase(change, entries.len(), reason).await?;
+        node.erase(ConfigurationChange::Trim(entries.to_vec()), entries.len(), reason).await?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use fastrand::Rng;
 use tempfile::TempDir;
 
 use super::ages::Ages;
-use super::rules::{Node, Pruner, Reason, expire};
+use super::rules::{Node, Pruner, Reason, erase};
 use crate::api::room::{Disk, Disks, Quota};
 use crate::commit::direct::carry_out_agreed;
 use crate::error::Result;
@@ -44,7 +44,6 @@ struct Member {
 struct World {
     registry: Arc<Registry>,
     members: Vec<Member>,
-    can_name_entries: bool,
     now_s: u64,
     /// How many steps have erased something for the age, the quota and the disk.
     erasures: [usize; 3],
@@ -70,10 +69,6 @@ impl Node for World {
         Quota::within(SETTINGS.quota_bytes, &Disks::of_cluster(present.collect(), self.members.len()), 0).bytes
     }
 
-    fn can_name_entries(&self) -> bool {
-        self.can_name_entries
-    }
-
     async fn is_current(&self) -> bool {
         true
     }
@@ -84,14 +79,14 @@ impl Node for World {
 }
 
 impl World {
-    fn new(members: usize, can_name_entries: bool) -> Self {
+    fn new(members: usize) -> Self {
         let member = |_| {
             let dir = tempfile::tempdir().unwrap();
             let (ages, pruner, had_s) = (Ages::new(Some(dir.path().into())), Pruner::default(), HashMap::new());
             Member { dir, ages, pruner, had_s, run_s: Some(0), clock_error_s: 0, disk_bytes: 1 << 30 }
         };
         let members = (0..members).map(member).collect();
-        Self { registry: Arc::default(), members, can_name_entries, now_s: 20_000 * DAY_S, erasures: [0; 3] }
+        Self { registry: Arc::default(), members, now_s: 20_000 * DAY_S, erasures: [0; 3] }
     }
 
     fn running(&self) -> impl Iterator<Item = &Member> {
@@ -152,7 +147,7 @@ impl World {
                 member.ages.store_if_due();
             }
         }
-        expire(self, overdue).await.unwrap();
+        erase(self, &overdue, Reason::Age).await.unwrap();
         self.members[leader].pruner.make_room(self, 0).await.unwrap();
         let after = self.history();
         for entry in before.difference(&after) {
@@ -168,7 +163,7 @@ async fn the_history_only_loses_what_the_settings_or_later_publications_account_
     let mut erasures = [0; 3];
     for seed in 0..12 {
         println!("seed {seed}");
-        let (mut rng, mut world) = (Rng::with_seed(seed), World::new([1, 3][seed as usize % 2], seed % 3 > 0));
+        let (mut rng, mut world) = (Rng::with_seed(seed), World::new([1, 3][seed as usize % 2]));
         for _ in 0..800 {
             let at = rng.usize(..world.members.len());
             let member = &mut world.members[at];
@@ -199,7 +194,7 @@ async fn the_history_only_loses_what_the_settings_or_later_publications_account_
 
 #[tokio::test]
 async fn in_a_shortage_many_small_publications_displace_as_much_as_they_add() {
-    let (mut rng, mut world) = (Rng::with_seed(1), World::new(1, true));
+    let (mut rng, mut world) = (Rng::with_seed(1), World::new(1));
     while world.bytes() < 100_000 {
         world.publish(0, 4_000, Condition::Overwrite, &mut rng).await;
     }

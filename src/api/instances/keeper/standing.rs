@@ -148,12 +148,11 @@ impl Keeper {
     fn finding(&self, key: &InstanceKey, now_ms: u64) -> Finding {
         let Some(sent) = self.standing(key) else { return Finding::Right };
         let Some(known) = self.registry.fact(key) else { return Finding::Wrong(None) };
-        let (stamp, has_layers) = (known.version.stamp, self.registry.has_layers());
+        let stamp = known.version.stamp;
         let is_ended_elsewhere = self.registry.held().refused_end(key, stamp).is_some();
         match known.state() {
             _ if Arc::ptr_eq(sent, &known) && !is_ended_elsewhere => Finding::Right,
             Some(State::Hidden) => Finding::Right,
-            None if known.removed && self.registry.held().is_hidden(key) => Finding::Right,
             None if self.is_beating(key, now_ms) => Finding::Beating,
             None | Some(State::Ended) => Finding::Wrong(Some(stamp)),
             Some(State::Registered) if !known.is_listed() || is_ended_elsewhere => Finding::Wrong(Some(stamp)),
@@ -166,7 +165,7 @@ impl Keeper {
                         (first, further)
                     })
                 };
-                let differs = has_layers && known != *sent && entries(&known) != entries(sent);
+                let differs = known != *sent && entries(&known) != entries(sent);
                 let has_opened = is_reachable(sent) && !is_reachable(&known);
                 if differs || has_opened { Finding::Wrong(Some(stamp)) } else { Finding::Right }
             }
@@ -283,7 +282,7 @@ impl Hold {
     fn amend(&mut self, change: impl FnOnce(&mut Parts)) {
         if let Some(mut parts) = Parts::of(&self.sent) {
             change(&mut parts);
-            self.sent = Arc::new(parts.into_instance(true));
+            self.sent = Arc::new(parts.into_instance());
         }
     }
 }
@@ -457,7 +456,7 @@ mod tests {
             holders.keeper.note_leave(&[holders.key.clone()], Some(asked), holders.now_ms);
             let mut parts = Parts::of(&holders.keeper.registry.fact(&holders.key).unwrap()).unwrap();
             parts.client.node = 2;
-            let register = vec![(holders.key.clone(), parts.into_instance(true))];
+            let register = vec![(holders.key.clone(), parts.into_instance())];
             holders.run(Command::Exchange { register, remove: Vec::new() });
             // The connection is half-open, so it doesn't get the question.
             holders.keeper.tasks.clear();

@@ -48,7 +48,6 @@ fn run(registry: &Registry, command: Command, time_us: u64) {
 
 fn registry_with(row: &str) -> Registry {
     let registry = Registry::default();
-    registry.allow_layers(true);
     let client = ConnectedClient { node: 1, return_ms: 1, is_reachable: false, registered: None };
     let connected = Lifetime::Connection(Box::new(client));
     if row.contains("neighbour") {

@@ -45,6 +45,8 @@ const CODE_UNREGISTERED: i64 = 301;
 /// The reason why a gRPC request has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GrpcFault {
+    /// The answer has not come in time.
+    Timeout,
     /// There was no valid answer.
     NoAnswer(String),
     /// The server has answered with an error.
@@ -64,13 +66,14 @@ impl GrpcFault {
 
     /// Returns whether the next request should use a new connection.
     pub(crate) fn loses_connection(&self) -> bool {
-        self.ends_connection() || matches!(self, Self::NoAnswer(_))
+        self.ends_connection() || matches!(self, Self::Timeout | Self::NoAnswer(_))
     }
 }
 
 impl fmt::Display for GrpcFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Timeout => f.write_str("timeout"),
             Self::NoAnswer(why) => f.write_str(why),
             Self::Refused { code, message } => write!(f, "error {code}: {message}"),
         }
@@ -138,7 +141,7 @@ impl GrpcConnection {
         patience: Duration,
     ) -> Result<(Self, GrpcStream), GrpcFault> {
         let opened = timeout(patience, Self::open_transport(session, patience)).await;
-        let connection = opened.map_err(|_| GrpcFault::NoAnswer("timeout".into()))??;
+        let connection = opened.map_err(|_| GrpcFault::Timeout)??;
         let (_, outcome) = connection.exchange(payload("ServerCheckRequest", &json!({}))).await?;
         let introduction = json!({
             "headers": {}, "module": "internal", "clientVersion": "Nacos-Java-Client:v2.5.1", "abilityTable": {},
@@ -185,7 +188,7 @@ impl GrpcConnection {
             let answer = call.receive().await?.ok_or_else(|| no_answer("the answer has no message"))?;
             call.receive().await?.map_or(Ok(answer), |_| Err(no_answer("the answer has several messages")))
         };
-        let answer = timeout(self.patience, exchange).await.map_err(|_| GrpcFault::NoAnswer("timeout".into()))??;
+        let answer = timeout(self.patience, exchange).await.map_err(|_| GrpcFault::Timeout)??;
         let outcome = serde_json::from_slice::<Outcome>(answer.json());
         let outcome = outcome.map_err(|_| GrpcFault::NoAnswer("the answer is not valid".into()))?;
         if outcome.result_code != 200 {

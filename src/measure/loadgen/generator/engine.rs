@@ -188,7 +188,7 @@ impl From<Fault> for Failure {
 impl From<GrpcFault> for Failure {
     fn from(fault: GrpcFault) -> Self {
         match fault {
-            GrpcFault::NoAnswer(why) if why == "timeout" => Self::Timeout,
+            GrpcFault::Timeout => Self::Timeout,
             GrpcFault::NoAnswer(why) => Self::NoAnswer(why, String::new()),
             GrpcFault::Refused { code, message } => Self::Refused(format!("error {code}"), message),
         }

@@ -223,7 +223,7 @@ fn a_member_leaves_an_instance_to_the_peer_that_its_row_names() {
         for key in SERVICES.map(|name| key(name, "10.0.0.1")) {
             let mut parts = Parts::of(&provider.keeper.registry.fact(&key).unwrap()).unwrap();
             parts.client.node = 7;
-            provider.keeper.registry.apply(instance_row(key, parts.into_instance(true)), HEARD_MS, false);
+            provider.keeper.registry.apply(instance_row(key, parts.into_instance()), HEARD_MS, false);
         }
         if is_member {
             provider.keeper.registry.unlisted().keep();
