@@ -57,6 +57,12 @@ const REFUSAL_PAUSE: Duration = Duration::from_millis(600);
 /// In a form, the details of a configuration take up to this many bytes.
 const DETAILS_BYTES: usize = 256 << 10;
 
+/// Tools ask for this path to choose their API, and take any version in its answer for Nacos 3. So it is never served
+/// beside `/v1`, where a tool that has been using that API would switch by itself. Nacos 3 has it on another port.
+const VERSION_PROBE: &str = "/v3/console/server/state";
+const PROBE_REFUSAL: &str =
+    "this route is not served below the context path; /v3/admin/core/state has the node's state";
+
 /// Answers all HTTP requests to this node.
 pub(crate) struct Router {
     app: Arc<App>,
@@ -158,6 +164,9 @@ impl Router {
             Path::Outside => return (unmatched(), Err(Reply::not_found(sent))),
             Path::Refused(fault) => return (unmatched(), Err(Reply::bad_path(fault))),
         };
+        if path == VERSION_PROBE && context == self.app.context.trim_end_matches('/') {
+            return (unmatched(), Err(Reply::left_out(PROBE_REFUSAL)));
+        }
         let is_naming = routes::is_at_or_below(&path, "/v1/ns");
         let key = if routes::is_at_or_below(&path, discovery::ROOT) { discovery::ROOT } else { &*path };
         let routes = exact.map(|(_, routes)| routes).or_else(|| self.paths.get(key));

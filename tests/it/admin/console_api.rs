@@ -152,7 +152,9 @@ fn only_two_apis_need_no_context_path_and_only_with_the_default_one() {
     let mut server = Server::start(&[]);
     for (target, expected) in [
         (STATE, 200),
-        ("/nacos/v3/console/server/state", 200),
+        ("/nacos/v3/console/server/state", 501),
+        ("/nacos/v3/console/server/state/", 501),
+        ("/nacos/v3/console/core/namespace/list", 200),
         ("/v3/console/health/readiness/", 200),
         ("/v3/console/server/announcement?language=en-US", 200),
         ("/v3/console/server/announcement?language=xx", 400),
@@ -168,13 +170,18 @@ fn only_two_apis_need_no_context_path_and_only_with_the_default_one() {
     }
     assert_eq!(script(server.address()).codes("GET", "/v3/console/nothing", ""), (404, 20_004));
 
-    server.kill9();
-    server.configure("server.servlet.context-path=/registry\n");
-    server.spawn();
-    wait_for_ok(PATIENCE, "the start", || {
-        server.client().get(&format!("/registry{STATE}")).map_err(|error| error.to_string())?.require_ok()
-    });
-    assert_eq!([STATE, "/v3/auth/user/list"].map(|target| status(&server, target)), [404; 2]);
+    // A tool takes an answer to `STATE` for a sign of Nacos 3, so it gets none where it finds `/v1`.
+    for (context, at_root) in [("/registry", [404; 2]), ("", [501, 200])] {
+        server.kill9();
+        server.configure(&format!("server.servlet.context-path={context}/\n"));
+        server.spawn();
+        wait_for_ok(PATIENCE, "the start", || {
+            let answer = server.client().get(&format!("{context}/v3/console/health/readiness"));
+            answer.map_err(|error| error.to_string())?.require_ok()
+        });
+        assert_eq!(status(&server, &format!("{context}{STATE}")), 501);
+        assert_eq!([STATE, "/v3/auth/user/list"].map(|target| status(&server, target)), at_root);
+    }
 }
 
 #[test]
