@@ -103,3 +103,15 @@ async fn three_nodes_form_a_cluster() {
     drop((nodes, last));
     assert_nothing_is_left(home.path());
 }
+
+#[test]
+fn a_program_can_name_every_error_and_every_durability() {
+    use Error::{Denied, Input, Limit, Refused, Setup, Storage, Unavailable, Undecided};
+    for variant in [Input, Refused, Denied, Limit, Storage, Unavailable, Undecided, Setup] {
+        let error = variant("why".into());
+        assert_eq!((error.message(), &error), ("why", &error.clone()));
+        assert!(Box::<dyn std::error::Error + Send + Sync>::from(error).to_string().contains("why"));
+    }
+    let modes = [Durability::Synced, Durability::Written, Durability::Interval, Durability::Off];
+    assert_eq!(modes.map(Durability::as_str), ["synced", "written", "interval", "off"]);
+}
