@@ -190,10 +190,7 @@ impl Config {
         let server = ServerProperties::read(&mut sources)?;
         let (bind, port, ip) = (server.bind, server.port, server.ip.or(server.inetutils_ip));
         let (members, named_by) = cluster::members(&mut sources, &home)?;
-        let mut address_server = AddressServer::read(&mut sources)?;
-        if address_server.target.is_empty() {
-            address_server.target = format!("{}/serverlist", server.context_path);
-        }
+        let address_server = address_server(&mut sources, &server.context_path)?;
         let metrics = MetricsSettings::read(&mut sources)?;
         metrics.check_bind(&sources, bind, port)?;
         let checks = CheckSettings::read(&mut sources)?;
@@ -306,6 +303,15 @@ impl Config {
     pub(crate) fn conf_dir(&self) -> PathBuf {
         self.home.join("conf")
     }
+}
+
+/// Reads where the address server is. By default, its list lies below the node's own context path.
+fn address_server(sources: &mut Sources, context_path: &str) -> Result<AddressServer> {
+    let mut server = AddressServer::read(sources)?;
+    if server.target.is_empty() {
+        server.target = format!("{context_path}/serverlist");
+    }
+    Ok(server)
 }
 
 /// Warns of settings that seem to ask for a cluster, or for a part of Nacos, if the node won't be that.

@@ -1,10 +1,14 @@
 //! Adds the pages of the console to the routes of the API.
 
+#[cfg(test)]
+mod guide;
+#[cfg(test)]
+mod tests;
+
 use std::sync::{Arc, LazyLock};
 
 use super::{assets, configurations, login};
 use crate::api::App;
-use crate::api::traffic::Traffic;
 use crate::auth::access::{Access, LOGGED_IN, OPEN, READ, READ_ACCOUNTS, READ_NAMESPACE};
 use crate::http::auth::oidc;
 use crate::http::backup;
@@ -52,12 +56,6 @@ fn table() -> Vec<Route> {
 
 fn page(path: &'static str, access: Access) -> Route {
     get(path, super::page, access).page(login::refused)
-}
-
-/// Creates the counters for answered requests, one for each route. A request to a route that also registers instances
-/// never counts as a heartbeat.
-pub(crate) fn traffic() -> Traffic {
-    Traffic::new(ROUTES.iter().map(|route| (route.method.as_str(), &*route.path, route.has_only_beats())))
 }
 
 impl Router {

@@ -114,7 +114,7 @@ mod tests {
     use hyper::HeaderMap;
 
     use super::*;
-    use crate::console::routes::ROUTES;
+    use crate::http::world::ROUTES;
     use crate::http::world::World;
 
     const STRANGER: &str = "10.0.0.9";

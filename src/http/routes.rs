@@ -10,9 +10,7 @@
 mod administration;
 mod configurations;
 mod console_api;
-#[cfg(test)]
-mod guide;
-pub(super) mod left_out;
+pub(crate) mod left_out;
 mod members;
 mod naming;
 
@@ -28,6 +26,7 @@ use self::naming::{naming, newer_naming};
 use super::call::{Call, Handler, RequestedService, Step};
 use super::params::Params;
 use super::reply::Reply;
+use crate::api::traffic::Traffic;
 use crate::auth::Area;
 use crate::auth::access::Access;
 use crate::error::Result;
@@ -63,11 +62,11 @@ pub struct Route {
     /// Whether a request changes something, although neither its method nor its rights say so.
     is_changing: bool,
     /// The part of the node that the route belongs to. Logins can be required for each part.
-    pub(super) area: Area,
+    pub(crate) area: Area,
     /// Whether the route belongs to the API for the console of Nacos 3, so that the console's logins apply to it too.
-    pub(super) is_console_api: bool,
+    pub(crate) is_console_api: bool,
     /// Says which requests of a route for applications are administration all the same.
-    pub(super) is_administration: Option<fn(&Params<'_>) -> bool>,
+    pub(crate) is_administration: Option<fn(&Params<'_>) -> bool>,
     /// How many times as large as others the body of a request may be, if it carries texts of configurations.
     pub(super) text_factor: Option<usize>,
     /// Whether the body has the source of a plan.
@@ -235,6 +234,12 @@ pub(crate) fn table() -> Vec<Route> {
     routes
 }
 
+/// Creates the counters for answered requests, one for each route. A request to a route that also registers instances
+/// never counts as a heartbeat.
+pub(crate) fn traffic(routes: &'static [Route]) -> Traffic {
+    Traffic::new(routes.iter().map(|route| (route.method.as_str(), &*route.path, route.has_only_beats())))
+}
+
 /// The routes at and below these paths serve health probes and scrapes.
 const FOR_MONITORS: &str = "/actuator /prometheus /v1/console/health /v2/console/health /v3/console/health \
     /v1/console/server/state /v3/admin/core/state /v3/admin/core/ops/readiness /v1/cs/health /v1/ns/health/server \
@@ -252,7 +257,7 @@ const NOT_AGREED: &str = "/v1/cs/health /v1/cs/syntax /v1/ns/service/list /v1/ns
 
 /// Paths that have a second name in Nacos. The second name also works for all paths below them. For example,
 /// `/v1/ns/instance/list` is the same as `/v1/ns/api/list`.
-const ALIASES: [(&str, &str); 3] =
+pub(crate) const ALIASES: [(&str, &str); 3] =
     [("/v1/ns/instance", "/v1/ns/api"), ("/v1/ns/operator", "/v1/ns/ops"), ("/v1/auth/users", "/v1/auth")];
 
 /// Nacos 3 serves these APIs on the port of its console, where they have no context path.
@@ -268,7 +273,7 @@ pub(crate) fn context_of<'c>(sent: &str, context: &'c str) -> &'c str {
 
 /// Returns whether `path` is equal to `parent` or lies below it.
 #[inline(always)]
-pub(super) fn is_at_or_below(path: &str, parent: &str) -> bool {
+pub(crate) fn is_at_or_below(path: &str, parent: &str) -> bool {
     path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
@@ -305,19 +310,8 @@ fn put(path: &'static str, handler: Handler, access: Access) -> Route {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashSet;
-
     use super::*;
-    use crate::console::routes::ROUTES;
-
-    #[test]
-    fn every_method_and_path_has_one_route() {
-        let mut seen = HashSet::new();
-        for Route { method, path, .. } in ROUTES.iter() {
-            assert!(seen.insert((method, path)), "{method} {path} stands twice");
-            assert!(path.starts_with('/') && (!path.ends_with('/') || *path == "/"), "{path}");
-        }
-    }
+    use crate::http::world::ROUTES;
 
     #[test]
     fn every_path_of_agreed_data_exists_and_no_beat_waits() {

@@ -3,7 +3,7 @@
 //! directly into its registry.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use hyper::Method;
@@ -15,6 +15,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use super::call::Call;
 use super::params::Params;
 use super::router::Router;
+use super::routes::{self, Route};
 use crate::api::records::Console;
 use crate::api::records::events::Events;
 use crate::api::{Admitted, App, AppParts};
@@ -25,7 +26,6 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::{self, Commit};
-use crate::console::routes::{self, ROUTES};
 use crate::journal::{self, Journal};
 use crate::model::Durability;
 use crate::model::Row;
@@ -40,6 +40,9 @@ use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::{Config, Flags};
 use crate::store::Options as StoreOptions;
+
+/// The routes of the API, without the pages of the console.
+pub(crate) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(routes::table);
 
 /// The maximum sizes of request bodies, from clients and from members of the cluster.
 const MAX_BODY_BYTES: (usize, usize) = (1 << 20, 8 << 20);
@@ -161,7 +164,7 @@ impl World {
             members,
             port: 8848,
             auth: Auth::new(auth, &[]).unwrap(),
-            traffic: routes::traffic(),
+            traffic: routes::traffic(&ROUTES),
             collect: Arc::new(|_| Ok(String::new())),
             console: Console::new(restart, events, started.stats),
             switch_lookup: tokio::sync::mpsc::channel(1).0,

@@ -203,7 +203,7 @@ impl Parts {
             auth: restored.auth,
             journal: restored.journal,
             console: restored.console,
-            traffic: crate::console::routes::traffic(),
+            traffic: crate::http::routes::traffic(&crate::console::routes::ROUTES),
             collect: Arc::new(move |app| collected.page(app)),
             switch_lookup: around.switch_lookup.clone(),
         };

@@ -81,7 +81,7 @@ pub(super) fn console_api(others: &[Route]) -> Vec<Route> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::console::routes::ROUTES;
+    use crate::http::world::ROUTES;
 
     #[test]
     fn every_row_has_its_twins() {

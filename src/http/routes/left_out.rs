@@ -3,7 +3,7 @@
 use super::is_at_or_below;
 
 /// A path that stands for all below it, and what a caller is told about it.
-pub(super) const LEFT_OUT: [(&str, &str); 10] = [
+pub(crate) const LEFT_OUT: [(&str, &str); 10] = [
     ("/v3/admin/ai", NO_AI),
     ("/v3/client/ai", NO_AI),
     ("/v3/console/ai", NO_AI),

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use crate::auth::access::OPEN;
-use crate::console::routes::ROUTES;
+use crate::http::world::ROUTES;
 use crate::http::world::{LOCALHOST, World, success};
 use crate::model::ServiceKey;
 use crate::model::member::Extend;

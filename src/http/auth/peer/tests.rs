@@ -1,7 +1,7 @@
 use crate::auth::access::{PEER, PEER_OR_ADMIN};
 use crate::auth::{Options, now_s};
-use crate::console::routes::ROUTES;
 use crate::http::routes::Route;
+use crate::http::world::ROUTES;
 use crate::http::world::{Client, Heard, LOCALHOST, MEMBER, STRANGER, World, options};
 use crate::model::account::ADMIN_ROLE;
 

@@ -1,9 +1,14 @@
+use std::sync::LazyLock;
+
 use hyper::Method;
 
 use super::*;
 use crate::api::accounts::stored_hash;
+use crate::auth::access::LOGGED_IN;
 use crate::auth::digest;
-use crate::console::routes::ROUTES;
+use crate::http::call::Step;
+use crate::http::routes::{Route, get};
+use crate::http::world::ROUTES;
 use crate::http::world::{BROWSER, Client, World, options};
 
 const CONSOLE: &str = "Nacre-Console: 1";
@@ -90,10 +95,13 @@ async fn a_new_password_ends_the_sessions_of_the_old_one() {
     browser.with(&cookie).with(CONSOLE).send(LIST).await.assert_has(403, "token expired!");
 }
 
-/// Calls `look` with a request from the logged-in user `nacos` that matches the route `GET path`.
+/// Calls `look` with a request from the logged-in user `nacos` that matches the route `GET path`. A path that the
+/// API lacks stands for a page of the console.
 fn with_get<T>(world: &World, path: &str, headers: &[(HeaderName, &str)], look: impl FnOnce(&Call<'_>) -> T) -> T {
     let headers = headers.iter().map(|(name, value)| (name.clone(), value.parse().unwrap())).collect();
-    let route = ROUTES.iter().find(|route| route.method == Method::GET && route.path == path).unwrap();
+    static PAGE: LazyLock<Route> =
+        LazyLock::new(|| get("/", |_| Step::json("{}"), LOGGED_IN).page(|_, refusal| Ok(Step::Answer(refusal))));
+    let route = ROUTES.iter().find(|route| route.method == Method::GET && route.path == path).unwrap_or(&PAGE);
     world.with_call("", |call| {
         look(&Call { route, path, headers: &headers, caller: call.caller.clone(), params: Default::default(), ..*call })
     })

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use super::left_out::LEFT_OUT;
-use super::{ALIASES, Route, is_at_or_below};
+use super::ROUTES;
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, Target};
-use crate::console::routes::ROUTES;
+use crate::http::routes::left_out::LEFT_OUT;
+use crate::http::routes::{ALIASES, Route, is_at_or_below};
 use crate::settings::generated::check_guide;
 
 /// The table begins with this text, and ends at the next empty line.
