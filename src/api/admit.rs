@@ -93,8 +93,8 @@ impl Admitted {
 
     /// Returns a proof for a test that calls a handler without the router.
     #[cfg(test)]
-    pub(crate) fn of_test(user: &'static str) -> Self {
-        Self::of_node(user)
+    pub(crate) fn of_test(app: &App, user: &str) -> Self {
+        Self::new(Who::User(Arc::new(Login::of(app.registry.settings(), user))), Area::Admin, Standing::Current)
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {

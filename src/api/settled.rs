@@ -84,6 +84,9 @@ impl Peer {
 mod tests {
     use super::*;
     use crate::cluster::links::Pulse;
+    use crate::model::fixtures::report_of_level;
+    use crate::model::format::FLOOR;
+    use crate::model::member::Extend;
 
     fn pulse(peer: &mut Peer) -> &mut Pulse {
         match &mut peer.link {
@@ -101,6 +104,7 @@ mod tests {
             (|peer| pulse(peer).applied = Some(6), None),
             (|peer| peer.member.state = State::Suspicious, Some("is not up")),
             (|peer| peer.member.extend.nacre = None, Some("has not reported its format level")),
+            (|peer| peer.member.extend = report_of_level(FLOOR - 1), Some(OUTDATED)),
             (|peer| peer.votes = false, Some("doesn't vote yet")),
             (|peer| peer.link = Some(Link::Silent), Some("doesn't answer this node")),
             (|peer| pulse(peer).trouble = Some("starting".into()), Some("is not ready")),
@@ -109,7 +113,7 @@ mod tests {
         ];
         for (change, lack) in cases {
             let mut member = Member::new("10.0.0.2", 8848);
-            (member.state, member.extend.nacre) = (State::Up, Some(1));
+            member.extend = Extend { version: None, ..report_of_level(FLOOR) };
             let pulse = Pulse { applied: Some(7), reaches: vec!["own".into()], ..Pulse::default() };
             let mut peer = Peer { member, link: Some(Link::Answers(pulse)), votes: true };
             change(&mut peer);

@@ -213,7 +213,7 @@ impl World {
         let headers = HeaderMap::new();
         let (params, peer) = (Params::of_query(Some(query)), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let route = &ROUTES[0];
-        let (method, path, caller) = (&Method::GET, "/", Some(Admitted::of_test("nacos")));
+        let (method, path, caller) = (&Method::GET, "/", Some(Admitted::of_test(&self.app, "nacos")));
         let (switches, body) = (Switches::default(), Bytes::new());
         let (app, headers, switches, body) = (&self.app, &headers, &switches, &body);
         look(&Call { app, route, method, path, headers, params, body, switches, peer, caller })

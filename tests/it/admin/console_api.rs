@@ -152,8 +152,8 @@ fn only_two_apis_need_no_context_path_and_only_with_the_default_one() {
     let mut server = Server::start(&[]);
     for (target, expected) in [
         (STATE, 200),
-        ("/nacos/v3/console/server/state", 501),
-        ("/nacos/v3/console/server/state/", 501),
+        ("/nacos/v3/console/server/state", 404),
+        ("/nacos/v3/console/server/state/", 404),
         ("/nacos/v3/console/core/namespace/list", 200),
         ("/v3/console/health/readiness/", 200),
         ("/v3/console/server/announcement?language=en-US", 200),
@@ -171,7 +171,7 @@ fn only_two_apis_need_no_context_path_and_only_with_the_default_one() {
     assert_eq!(script(server.address()).codes("GET", "/v3/console/nothing", ""), (404, 20_004));
 
     // A tool takes an answer to `STATE` for a sign of Nacos 3, so it gets none where it finds `/v1`.
-    for (context, at_root) in [("/registry", [404; 2]), ("", [501, 200])] {
+    for (context, at_root) in [("/registry", [404; 2]), ("", [404, 200])] {
         server.kill9();
         server.configure(&format!("server.servlet.context-path={context}/\n"));
         server.spawn();
@@ -179,7 +179,7 @@ fn only_two_apis_need_no_context_path_and_only_with_the_default_one() {
             let answer = server.client().get(&format!("{context}/v3/console/health/readiness"));
             answer.map_err(|error| error.to_string())?.require_ok()
         });
-        assert_eq!(status(&server, &format!("{context}{STATE}")), 501);
+        assert_eq!(status(&server, &format!("{context}{STATE}")), 404);
         assert_eq!([STATE, "/v3/auth/user/list"].map(|target| status(&server, target)), at_root);
     }
 }
@@ -194,9 +194,11 @@ fn each_guard_alone_protects_every_route_that_is_not_open() {
         for route in routes {
             let is_open =
                 ["/v3/console/server/", "/v3/console/health/"].iter().any(|open| route.path.starts_with(open));
-            for tool in [&nobody, &Tool::at(site.server.address())] {
+            let usual = if is_open { 200 } else { 403 };
+            let below_context = if route.path == STATE { 404 } else { usual };
+            for (tool, expected) in [(&nobody, usual), (&Tool::at(site.server.address()), below_context)] {
                 let status = tool.reply(route.method.as_str(), &route.path, "").0;
-                assert_eq!(status, if is_open { 200 } else { 403 }, "{guard}: {} {}", route.method, route.path);
+                assert_eq!(status, expected, "{guard}: {} {}", route.method, route.path);
             }
         }
         let state = nobody.reply("GET", STATE, "").1;
