@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn each_lack_of_a_peer_is_named() {
         type Change = fn(&mut Peer);
-        let cases: [(Change, Option<&str>); 10] = [
+        let cases: [(Change, Option<&str>); 11] = [
             (|_| {}, None),
             (|peer| peer.link = Some(Link::NoPulse), Some("doesn't answer this node")),
             (|peer| pulse(peer).applied = Some(6), None),

@@ -292,8 +292,8 @@ impl Members {
         list.others.get(address).is_some_and(|entry| entry.format_level() >= list.level_in_use())
     }
 
-    /// Whether the peer at `address` is [outdated](Member::is_outdated). It is then DOWN, and this node exchanges nothing
-    /// with it but reports.
+    /// Whether the peer at `address` is [outdated](Member::is_outdated). It is then DOWN, and this node only
+    /// takes its reports, and asks it to describe itself.
     pub(crate) fn is_outdated(&self, address: &str) -> bool {
         self.list.read().others.get(address).is_some_and(|entry| entry.member.is_outdated())
     }

@@ -348,10 +348,7 @@ impl Router {
         loop {
             match step? {
                 Step::Answer(reply) => return Ok(reply),
-                // No other program can add a route to this router, and no handler here has a command.
-                Step::Hold(wait, earlier, reply) => {
-                    return self.polls.delay(wait, conn, earlier, reply).await;
-                }
+                Step::Hold(wait, earlier, reply) => return self.polls.delay(wait, conn, earlier, reply).await,
                 Step::Wait(wait) => step = wait.await,
                 Step::Bulk(work) => step = self.bulk.run(conn.peer().ip(), work).await.flatten(),
                 Step::Draw(work) => step = self.pages.run(conn.peer().ip(), work).await.flatten(),

@@ -171,7 +171,6 @@ class Publisher:
 
     def check(self):
         for node in self.nodes:
-            # A member needs a moment to learn the level of a peer that has just been replaced.
             eventually(self.publish, node, next(self.names))
         for node in self.nodes:
             eventually(self.check_texts, node)

@@ -1,8 +1,9 @@
-"""Makes the test data of a release with its real program: python3 -B tests/upgrade/make_data.py COMMIT
+"""Makes the test data of the latest release with its real program: python3 -B tests/upgrade/make_data.py
 
 The script writes three archives to tests/upgrade/data/COMMIT/, which tests/it/upgrade.rs opens. For a format level
 N that no release has yet, `make_data.py --unreleased PROGRAM` writes them to tests/upgrade/data/level-N/. Such a folder
-is named in `UNRELEASED` in that test, and it stays when the level is released.
+is named in `UNRELEASED` in that test, and it stays when the level is released. The data of an earlier release never
+change, and the commit that added them has the script that made them.
 
     stopped.tar.gz   A single node was stopped with SIGTERM.
     killed.tar.gz    A single node was killed right after it had acknowledged writes.
@@ -84,39 +85,31 @@ def fill(release, program, nodes, stack):
     start(nodes, program)
     eventually(log_in, nodes)
     content.create_agreed(first, EARLY)
-    if release.has_configurations():
-        content.create_configurations(first, EARLY)
+    content.create_configurations(first, EARLY)
     content.create_instances(first, EARLY, EPHEMERAL)
     content.subscribe(first, EARLY)
     if len(nodes) == 1:
-        if release.has_outsiders():
-            side_files.register_at_the_reused_port(first, "former")
+        side_files.register_at_the_reused_port(first, "former")
         first.stop()
         subprocess.run([program, "store", "compact", first.data], check=True)
         start(nodes, program)
         content.beat(first, EARLY)
-        if release.has_outsiders():
-            side_files.cause_a_takeover(first)
+        side_files.cause_a_takeover(first)
     content.create_instances(first, LATE, EPHEMERAL)
     content.set_health(nodes)
     content.let_an_instance_expire(first)
-    if release.has_side_files():
-        side_files.cause_an_incident_and_a_miss(first)
-        side_files.leave_one_unhealthy(first)
-    if release.has_backlog():
-        side_files.fall_below_a_minimum(first)
-        side_files.pause_the_series(first)
+    side_files.cause_an_incident_and_a_miss(first)
+    side_files.leave_one_unhealthy(first)
+    side_files.fall_below_a_minimum(first)
+    side_files.pause_the_series(first)
     content.stop_health_checks(first)
-    steps = []
-    if release.has_grpc():
-        clients = java.Clients(java.GRPC_VERSION, [first], content.CONNECTED, content.ADMIN_PASSWORD)
-        content.connect(stack.enter_context(clients))
-        if release.level >= 3:
-            clients.ask("persistent", "register", {"ip": "127.0.0.1", "port": 5, "ephemeral": False})
-        clients = java.Clients(java.GRPC_VERSION, [first], overrides.SERVICE, content.ADMIN_PASSWORD)
-        before = overrides.before_upgrade(release.level)
-        overrides.perform(before, stack.enter_context(clients), nodes)
-        steps = [overrides.step(before[-1]["hosts"]), *overrides.after_upgrade(release.level)]
+    clients = java.Clients(java.GRPC_VERSION, [first], content.CONNECTED, content.ADMIN_PASSWORD)
+    content.connect(stack.enter_context(clients))
+    clients.ask("persistent", "register", {"ip": "127.0.0.1", "port": 5, "ephemeral": False})
+    clients = java.Clients(java.GRPC_VERSION, [first], overrides.SERVICE, content.ADMIN_PASSWORD)
+    before = overrides.before_upgrade(release.level)
+    overrides.perform(before, stack.enter_context(clients), nodes)
+    steps = [overrides.step(before[-1]["hosts"]), *overrides.after_upgrade(release.level)]
     for namespace in NAMESPACES:
         content.change_instances(first, namespace, EPHEMERAL)
         content.subscribe(first, namespace)
@@ -129,26 +122,18 @@ def fill(release, program, nodes, stack):
     content.create_agreed(first, LATE)
     for namespace in NAMESPACES:
         content.change_agreed(first, namespace)
-    if release.has_configurations():
-        content.create_configurations(first, LATE)
-        for namespace in NAMESPACES:
-            content.change_configurations(first, namespace)
-    uses_of_level_5 = (content.exceed_quota, content.amend, content.roll_back) if release.level >= 5 else ()
-    of_level_5 = [use(first) for use in uses_of_level_5] + (content.vary(first) if release.level >= 5 else [])
+    content.create_configurations(first, LATE)
+    for namespace in NAMESPACES:
+        content.change_configurations(first, namespace)
+    of_level_5 = [content.exceed_quota(first), content.amend(first), content.roll_back(first), *content.vary(first)]
     time.sleep(SETTLE_S)
-    expected = {"token": first.token, "logins": content.logins(), "steps": steps}
-    if release.has_outsiders():
-        expected["outsiders"] = outsiders.log_in(first)
-    if release.has_side_files():
-        side_files.wait_for_ages(first)
-        if release.has_backlog():
-            side_files.fill_the_backlog(first)
-        expected["journal"] = side_files.entries(first)
+    expected = {"token": first.token, "logins": content.logins(), "steps": steps, "outsiders": outsiders.log_in(first)}
+    side_files.wait_for_ages(first)
+    side_files.fill_the_backlog(first)
+    expected["journal"] = side_files.entries(first)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
-    answers = record(first, [*content.questions(), *of_level_5])
-    if release.has_configurations():
-        answers.update(record(first, content.questions_about_configurations(first)))
+    answers = record(first, [*content.questions(), *of_level_5, *content.questions_about_configurations(first)])
     answers.update(record(first, [content.write_last(first)]))
     return {**expected, "answers": answers, "subscribers": subscribers}
 
@@ -170,9 +155,7 @@ def pack(release, name, folder, packed_as):
 def make(release, program, name, directory_properties):
     ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
     # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
-    unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n{directory_properties}"
-    if release.has_side_files():
-        unrecorded += side_files.PROPERTIES
+    unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n{directory_properties}{side_files.PROPERTIES}"
     with temporary_nodes(ports, properties + unrecorded) as nodes:
         with contextlib.ExitStack() as stack:
             expected = fill(release, program, nodes, stack)
@@ -184,12 +167,10 @@ def make(release, program, name, directory_properties):
         folder = nodes[0].home / "archive"
         for node in nodes:
             shutil.copytree(node.data, folder / node.home.name)
-        if release.has_side_files():
-            shutil.copytree(nodes[0].home / "backups", folder / "backups")
-        if release.has_backlog():
-            shutil.copytree(nodes[0].home / "paused-backups", folder / "paused-backups")
-            if name != "stopped":
-                side_files.check_backlog(nodes[0])
+        shutil.copytree(nodes[0].home / "backups", folder / "backups")
+        shutil.copytree(nodes[0].home / "paused-backups", folder / "paused-backups")
+        if name != "stopped":
+            side_files.check_backlog(nodes[0])
         subprocess.run([program, "store", "export", nodes[0].data, folder / "backup.jsonl"], check=True)
         (folder / "application.properties").write_text(properties)
         (folder / "expected.json").write_text(json.dumps(expected, indent=1))
@@ -244,30 +225,22 @@ def make_troubles(release, program, end):
         pack(release, f"troubles-{end}", folder, ".")
 
 
-def unreleased(program):
-    """Describes a program that is no release. It is named after its format level."""
-    version = subprocess.check_output([program, "--version"], text=True)
-    level = int(re.search(r"format level (\d+)", version)[1])
-    return Release(f"level-{level}", level)
-
-
 def main():
-    known = {release.commit: release for release in releases()}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    source = parser.add_mutually_exclusive_group(required=True)
-    source.add_argument("commit", nargs="?", choices=known)
-    source.add_argument("--unreleased", type=Path, metavar="PROGRAM")
-    flags = parser.parse_args()
-    program = known[flags.commit].program() if flags.commit else flags.unreleased.resolve()
-    release = known[flags.commit] if flags.commit else unreleased(program)
-    with outsiders.directory() if release.has_outsiders() else contextlib.nullcontext("") as properties:
+    parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
+    if program := parser.parse_args().unreleased:
+        program = program.resolve()
+        level = int(re.search(r"format level (\d+)", subprocess.check_output([program, "--version"], text=True))[1])
+        release = Release(f"level-{level}", level)
+    else:
+        release = releases()[-1]
+        program = release.program()
+    with outsiders.directory() as properties:
         for name in ("stopped", "killed", "cluster"):
             make(release, program, name, properties)
-    if release.has_dismissals():
-        make_dismissed(release, program)
-    if release.has_troubles():
-        for end in ("stopped", "killed"):
-            make_troubles(release, program, end)
+    make_dismissed(release, program)
+    for end in ("stopped", "killed"):
+        make_troubles(release, program, end)
 
 
 if __name__ == "__main__":

@@ -32,29 +32,6 @@ class Release(NamedTuple):
     def has_grpc(self):
         return self.level >= 2
 
-    def has_configurations(self):
-        return self.level >= 4
-
-    def has_side_files(self):
-        """Whether it writes the files of side_files.py. They came without a new format level."""
-        return self.level >= 5 and self.commit != "136ca71"
-
-    def has_backlog(self):
-        """Whether it is 0.4.0 or later, with a journal's backlog, minimums of instances and paused backup series."""
-        return self.has_side_files() and self.commit != "506a8ca"
-
-    def has_outsiders(self):
-        """Whether it is 0.5.0 or later, with outside users and the file `presumed-dead`."""
-        return self.has_backlog() and self.commit != "70c3d18"
-
-    def has_dismissals(self):
-        """Whether it is 0.6.0 or later, whose member stores that its cluster has removed it."""
-        return self.has_outsiders() and self.commit != "b7c709f"
-
-    def has_troubles(self):
-        """Whether it is 0.7.0 or later, which stores what troubles.py describes."""
-        return self.has_dismissals() and self.commit != "474a746"
-
     def program(self):
         """Returns the path of the program, and builds it if necessary."""
         name = f"nacre-{self.commit}"
