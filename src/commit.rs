@@ -228,7 +228,7 @@ impl Commit {
         &self.time
     }
 
-    /// Like [`enqueue`](Self::enqueue), but with a new stamp, and nobody waits for the outcome.
+    /// Like `enqueue`, but with a new stamp, and nobody waits for the outcome.
     pub fn post(&self, command: Command) -> Result<()> {
         if self.interceptor.get().is_some_and(|takes| takes(&command)) {
             return Ok(());

@@ -215,7 +215,7 @@ pub struct Instance {
     pub metadata: Option<Metadata>,
     /// The `instanceId` if it is generated or chosen. `None` stands for the usual id, `ip#port#cluster#service`.
     pub id: Option<Box<str>>,
-    /// Name of the application that registered the instance. `None` stands for [`DEFAULT_APP`].
+    /// Name of the application that registered the instance. `None` stands for `DEFAULT_APP`.
     pub app: Option<Box<str>>,
     /// Whether this is a tombstone, which is the record of a removed instance. In a tombstone, only the field `version`
     /// has a meaning.

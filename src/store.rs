@@ -309,7 +309,7 @@ impl Store {
     /// waited in memory until now. Returns when the batch is as durable as the configured [`Durability`] promises.
     ///
     /// # Errors
-    /// - [`StoreError::TooLarge`] when a row is too large. Nothing is stored, and the store remains usable.
+    /// - `StoreError::TooLarge` when a row is too large. Nothing is stored, and the store remains usable.
     /// - Any other error when this write or an earlier one has failed. `rows` are discarded.
     pub fn append<'r>(&mut self, rows: impl IntoIterator<Item = &'r Row>) -> Result<(), StoreError> {
         let Some(disk) = &mut self.disk else { return Ok(()) };

@@ -42,7 +42,7 @@ pub enum Access {
     /// The caller needs the admin role to read or change users, roles and permissions. While authentication is off,
     /// everybody may read them, but nobody may change them.
     Accounts(Action),
-    /// In a cluster, only other [members](super::Auth::is_peer) may use the route, whether authentication is on or off.
+    /// In a cluster, only other members may use the route, whether authentication is on or off.
     ///
     /// On a node without a cluster, everybody may use the route while authentication is off. While authentication is
     /// on, the caller has to send a secret header (the server identity).

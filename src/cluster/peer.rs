@@ -192,7 +192,7 @@ impl Peers {
     async fn send_directly(&self, pool: &Pool, mut outgoing: Outgoing, retry: Retry) -> Result<Incoming, Failure> {
         // An outdated member could not read what this node sends. It is only asked whether it has been upgraded.
         if self.members.is_outdated(pool.address()) && !outgoing.target.ends_with(request::OWN) {
-            return Err(Failure::Broken(format!("the member {OUTDATED}").into()));
+            return Err(Failure::Broken(format!("the member {OUTDATED}")));
         }
         self.add_headers(&mut outgoing.headers);
         let max_bytes = outgoing.bounds.max_answer_bytes;

@@ -34,7 +34,7 @@ impl std::error::Error for BodyError {}
 
 /// Reads the whole `body` into memory. A short body usually arrives in one piece and is not copied. Memory is only
 /// taken for bytes that have arrived, even if the `Content-Length` announces more.
-/// [`Limits::max_body_memory`](super::server::Limits) bounds the memory for the bodies of all connections together.
+/// [`Limits::max_body_memory`](crate::net::server::Limits) bounds the memory for the bodies of all connections together.
 ///
 /// # Errors
 /// If the `Content-Length` is above `limit_bytes`, this fails before it reads anything. After an error the rest of the

@@ -19,7 +19,7 @@ pub(crate) fn liveness(_: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET /v1/console/health/readiness`: answers `OK` if this node is ready for clients, and otherwise with
-/// status 500 and the [reason](super::call::App::unready). A Nacos node answers `OK` even while it still refuses
+/// status 500 and the [reason](crate::api::App::unready). A Nacos node answers `OK` even while it still refuses
 /// clients.
 pub(crate) fn readiness(call: &Call<'_>) -> Result<Step> {
     Ok(Step::Answer(match unready(call)? {

@@ -78,7 +78,7 @@ impl<'a> Params<'a> {
         Self::read(|| "", &Method::GET, query, None, &[]).unwrap_or_default()
     }
 
-    /// Reads all parameters of a request. The `body` is only read if [`BodyParams::of`] says that it contains
+    /// Reads all parameters of a request. The `body` is only read if `BodyParams::of` says that it contains
     /// parameters.
     ///
     /// As in Nacos, a parameter is dropped if its name or value contains an invalid percent escape such as `%zz`.

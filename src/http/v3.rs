@@ -95,7 +95,7 @@ pub(crate) fn liveness(_: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `GET /v3/admin/core/state/readiness`: answers with the code 0 if this node is ready for clients, and
-/// otherwise with the [reason](super::call::App::unready). In Nacos, the HTTP status is 200 in both cases. Here it is
+/// otherwise with the [reason](crate::api::App::unready). In Nacos, the HTTP status is 200 in both cases. Here it is
 /// 500 while the node isn't ready, because most probes only look at the status.
 pub(crate) fn readiness(call: &Call<'_>) -> Result<Step> {
     match call.app.unready() {

@@ -49,7 +49,7 @@ pub struct Member {
 pub struct Extend {
     /// Unix time in ms at which the latest report of the member arrived.
     pub refreshed_ms: Option<u64>,
-    /// Port for Raft messages, if the member has reported one. See [`Member::raft_port`] for the default.
+    /// Port for Raft messages, if the member has reported one. See `Member::raft_port` for the default.
     pub raft_port: Option<String>,
     /// Version of Nacos whose API the member offers. `None` until its first report.
     pub version: Option<String>,

@@ -230,7 +230,7 @@ impl Service {
     }
 
     /// Whether the service has no instances.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 

@@ -220,7 +220,7 @@ impl Slot {
         Some(self.instance()).filter(|instance| instance.healthy || !is_presumed_dead)
     }
 
-    /// The hash of the address of the instance. It is equal on all nodes, see [`digest::of_address`].
+    /// The hash of the address of the instance. It is equal on all nodes, see `digest::of_address`.
     pub fn address(&self) -> u64 {
         digest::of_address(&self.cluster, &self.ip, self.port, self.ephemeral)
     }
@@ -249,7 +249,7 @@ impl Slot {
     }
 
     /// Notes that the client is alive at `now_ms`. This is for signs of life other than heartbeats, for example a
-    /// registration. Unlike [`beat`](Self::beat), it doesn't tell the caller whether the sign of life came in time.
+    /// registration. Unlike `beat`, it doesn't tell the caller whether the sign of life came in time.
     pub fn touch(&self, now_ms: u64) {
         let _ = self.beat(now_ms);
     }

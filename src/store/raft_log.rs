@@ -112,8 +112,8 @@ impl RaftLog {
     /// Opens the Raft log in the folder `dir` or creates an empty one. A damaged Raft log is renamed and replaced by an
     /// empty one, which is logged as an error. With [`Durability::Off`] the Raft log exists only in memory.
     ///
-    /// If the disk can't be written now, the Raft log is returned nevertheless, and [`has_failed`](Self::has_failed) is
-    /// true.
+    /// If the disk can't be written now, the Raft log is returned nevertheless, and its writes fail until
+    /// [`rewrite`](Self::rewrite) succeeds.
     ///
     /// # Errors
     /// [`Error::Setup`] when the folder can't be used or another version of nacre wrote the Raft log. The files are left

@@ -194,12 +194,12 @@ fn check_size(key: &InstanceKey, instance: &Instance) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads the JSON object with the lists of several services, as [`write`](write()) and Nacos nodes print it. Persistent
+/// Reads the JSON object with the lists of several services, as `write` and Nacos nodes print it. Persistent
 /// instances and keys of other data are skipped. The names of services and clusters are not checked.
 ///
 /// # Errors
 /// Returns [`Error::Input`] if the JSON is unreadable or a list is missing. It also does so if a single instance has no
-/// address or is larger than [`MAX_ROW_BYTES`]. Then the whole message is invalid.
+/// address or is larger than `MAX_ROW_BYTES`. Then the whole message is invalid.
 pub fn parse(body: &[u8]) -> Result<Vec<Datum>> {
     let unreadable = |fault: String| Error::Input(format!("the lists of instances are unreadable: {fault}"));
     let messages: BTreeMap<String, &RawValue> =

@@ -21,7 +21,7 @@ pub(crate) fn statuses<'a>(hosts: impl IntoIterator<Item = Host<'a>, IntoIter: C
     json::table("ips", Array(hosts.into_iter().map(status)), None)
 }
 
-/// Reads an answer of the function [`statuses()`], which has a text such as `10.0.0.1:80_true` for each instance. The
+/// Reads an answer of the function `statuses`, which has a text such as `10.0.0.1:80_true` for each instance. The
 /// text is split at its last colon and its last underscore, because the address may contain both characters. (Nacos
 /// splits at the first ones, which is a bug.)
 pub fn parse(body: &[u8]) -> Result<Vec<Status>> {

@@ -146,7 +146,7 @@ struct ClusterJson<'a> {
 }
 
 impl<'a> ServiceJson<'a> {
-    /// Takes the same values as [`service`].
+    /// Describes the settings of a service. In Nacos, its instances are either all `ephemeral` or all persistent.
     pub(crate) fn new<'c: 'a>(
         api: Api,
         key: &'a ServiceKey,

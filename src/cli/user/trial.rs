@@ -56,8 +56,8 @@ fn attempt(flags: &TryFlags) -> Result<bool> {
     let config = Config::of_home_with_logins(flags.home.clone())?;
     config.warnings.iter().for_each(|warning| say("warning", warning));
     let outside = &config.outside;
-    let directory = Directory::of(&outside)?;
-    let provider = Provider::of(&outside)?;
+    let directory = Directory::of(outside)?;
+    let provider = Provider::of(outside)?;
     let lacks = |kind| {
         let file = config.conf_dir().join("application.properties");
         Err(Error::Input(format!("set nacos.core.auth.system.type to {kind} in {}", file.display())))

@@ -72,7 +72,7 @@ impl Auth {
     /// `None` if the request is not refused.
     ///
     /// Some routes are for members and administrators. While authentication is on, this function refuses no request to
-    /// these routes, because [`admit`](Self::admit) checks the login later.
+    /// these routes, because `api::admit` checks the login later.
     ///
     /// Only members may send very large request bodies. So the router calls this function before it reads the body.
     pub(crate) fn refuse_stranger(

@@ -281,7 +281,7 @@ pub(in crate::http) fn hear<'c>(
     let admitted = call.admitted().ok()?;
     let values = full.as_ref().and_then(values_of);
     let service = (named.namespace, &*named.name);
-    instances::beats::hear(call.app, &admitted, service, (&cluster, &ip, port), call.search(), values)
+    instances::beats::hear(call.app, admitted, service, (&cluster, &ip, port), call.search(), values)
 }
 
 /// Lets a refused request pause a timeout if it is a heartbeat, see [`instances::beats::pause`].

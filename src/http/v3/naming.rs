@@ -77,7 +77,7 @@ pub(in crate::http) fn instances(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| with_hosts(call, |hosts| Reply::printed(&hosts)))
 }
 
-/// Like [`instances`], for the console API, which answers with one page.
+/// Like [`instances()`], for the console API, which answers with one page.
 pub(in crate::http) fn page_of_instances(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| {
         let place = place(call)?;

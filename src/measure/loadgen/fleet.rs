@@ -196,7 +196,7 @@ impl Fleet {
         request
     }
 
-    /// Returns a [`grpc_request`](Self::grpc_request) as it is sent.
+    /// Returns the type and the JSON text of a gRPC request, as the Java client 2.5 sends it.
     pub(crate) fn grpc_payload(&self, kind: RequestKind, number: u32) -> Payload {
         let (name, json) = self.grpc_text(kind, number);
         Payload::new(name, json.into_bytes())

@@ -31,7 +31,7 @@ impl FleetConnection {
         self.open.is_some()
     }
 
-    /// Sends a request and returns the content of the answer. The parameters are those of [`Fleet::grpc_request`]. If
+    /// Sends a request and returns the content of the answer. The parameters are those of [`Fleet::grpc_text`]. If
     /// the connection was lost since the last request, the request is sent once more over a new one.
     pub(crate) async fn send(&mut self, kind: RequestKind, number: u32) -> Result<Vec<u8>, GrpcFault> {
         let was_open = self.is_open();

@@ -114,7 +114,8 @@ fn every_route_and_method_requires_the_access_of_the_table() {
             caller.headers.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
         for path in &paths {
             for method in METHODS {
-                let target = format!("/nacos{path}?{QUERY}{}", caller.extra);
+                let context = if *path == "/v3/console/server/state" { "" } else { "/nacos" };
+                let target = format!("{context}{path}?{QUERY}{}", caller.extra);
                 let answer = client.send(method, &target, &headers, None).expect("an answer");
                 asked += 1;
                 let came = refusal(&answer);

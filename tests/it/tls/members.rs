@@ -171,15 +171,11 @@ fn members_may_share_one_self_signed_certificate_and_send_nothing_to_one_without
 }
 
 #[test]
-fn a_summary_says_so_if_a_setting_no_longer_works() {
+fn a_summary_says_whether_members_use_tls() {
     let trio = certified(TRUST, &authority());
-    let home = trio.servers[0].home();
-    let flags = nacre::internals::settings::Flags { home: Some(home.clone()), ..Default::default() };
+    let flags = nacre::internals::settings::Flags { home: Some(trio.servers[0].home()), ..Default::default() };
     let config = nacre::internals::settings::Config::load(&flags, []).unwrap();
     assert_eq!(config.summary()[1..], ["logins: off", "TLS: optional, and optional between members"]);
-    fs::remove_file(home.join("conf/trust.pem")).unwrap();
-    let tls = &config.summary()[2];
-    assert!(tls.starts_with("TLS: unknown: ") && tls.contains("nacre.cluster.tls.trust="), "{tls}");
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub(in crate::http) fn names_of_page(call: &Call<'_>, page_no: i64, page_size: i
         return Ok((Vec::new(), 0));
     }
     let filter = filter::parse(call.params.optional("selector", ""))?;
-    services::names(call.app, &admitted, (call.namespace(), group(&call.params)), &filter, (page_no, page_size))
+    services::names(call.app, admitted, (call.namespace(), group(&call.params)), &filter, (page_no, page_size))
 }
 
 /// Parses an integer. As in Nacos, a text that is not a number counts as 0.

@@ -25,7 +25,7 @@ pub struct Server {
 
 impl Server {
     /// Parses the address of a server, such as `http://127.0.0.1:8848/nacos`. Everything except the host can be left
-    /// out. For `https://`, use [`Session::from_flags`](super::Session::from_flags).
+    /// out. For `https://`, use `Session::from_flags`.
     ///
     /// # Errors
     /// [`Error::Input`] for an invalid address, and for a server on another machine unless `allow_remote` is set.
