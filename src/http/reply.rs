@@ -24,6 +24,7 @@ use super::outgoing::Streamed;
 use crate::api::backups::Download;
 use crate::api::instances::lists::DatedList;
 use crate::error::Error;
+use crate::model::member::OUTDATED;
 use crate::model::rejection::Rejection;
 use crate::wire::answer::Envelope;
 use crate::wire::wrapped;
@@ -371,6 +372,13 @@ impl Reply {
     /// certain words in `message`, and then log in again.
     pub(crate) fn forbidden(message: &str, path: &str) -> Self {
         Self::framework_error(StatusCode::FORBIDDEN, message, path)
+    }
+
+    /// Refuses a request of a member whose format level is too low. If that member has forwarded it for a client, the
+    /// status is 404, because the member then handles the request itself, and would pass any other refusal on.
+    pub(crate) fn to_outdated_member(path: &str) -> Self {
+        let status = if path.contains("/v1/core/") { StatusCode::FORBIDDEN } else { StatusCode::NOT_FOUND };
+        Self::framework_error(status, &format!("the sender {OUTDATED}"), path)
     }
 
     /// Adds a header that names the right that the caller lacks. The body can't name it, because clients expect the

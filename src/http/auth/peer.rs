@@ -18,7 +18,6 @@ use crate::cluster::peer::REQUEST_SOURCE;
 use crate::cluster::peer::identity::{self, Rebuff};
 use crate::http::proxied;
 use crate::http::reply::Reply;
-use crate::model::member::OUTDATED;
 use crate::net::conn::Conn;
 
 /// The mark of [`note_certificate`]. A client that sends it itself gains nothing.
@@ -108,18 +107,13 @@ impl Auth {
 pub(crate) fn refuse_foreigner(app: &App, path: &str, headers: &HeaderMap) -> Option<Reply> {
     let reply = match identity::check(&app.members, path, headers).err()? {
         Rebuff::Foreign => Reply::of_another_cluster(),
-        Rebuff::Outdated => refuse_outdated(path),
+        Rebuff::Outdated => Reply::to_outdated_member(path),
         Rebuff::Unlisted | Rebuff::Outsider => {
             Reply::forbidden("only servers of this cluster may do this: the sender is not listed", path)
         }
     };
     let reply = reply.with_header((identity::HEADER, identity::rebuff_header(&app.members)));
     Some(reply.with_header((CONNECTION, HeaderValue::from_static("close"))))
-}
-
-/// Returns the answer to a member whose format level is too low.
-pub(crate) fn refuse_outdated(path: &str) -> Reply {
-    Reply::forbidden(&format!("the sender {OUTDATED}"), path)
 }
 
 /// Marks a request that can't come from a member, because members have to show a certificate and its connection has not.

@@ -95,7 +95,7 @@ pub(crate) fn report(call: &Call<'_>) -> Result<Step> {
     let known = may_report && app.members.note_report(&address, member.extend, app.date_ms());
     // A success would make the sender count this node as UP, and forward the requests of its clients here.
     if app.members.is_outdated(&address) {
-        return Ok(Step::Answer(crate::http::auth::peer::refuse_outdated(call.path)));
+        return Ok(Step::Answer(Reply::to_outdated_member(call.path)));
     }
     Step::json(wrapped::success_text(if known { "true" } else { "false" }))
 }

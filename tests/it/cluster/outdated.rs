@@ -20,8 +20,9 @@ fn an_outdated_member_is_refused_with_the_step_to_take_and_joins_after_its_upgra
     let report = json!({"ip": old.ip(), "port": old.port(), "address": source, "extendInfo": described}).to_string();
 
     first.post("/v1/core/cluster/report", "application/json", report.as_bytes()).expect_refusal(403, STEP);
-    for (method, path) in [("POST", "/v1/core/raft"), ("POST", "/v1/core/cluster/sync"), ("PUT", "/v1/ns/instance")] {
-        first.ask_with(method, path, &[("Request-Source", &source)]).expect_refusal(403, STEP);
+    // After a 404, the member carries out its client's request itself.
+    for (path, status) in [("/v1/core/raft", 403), ("/v1/core/cluster/sync", 403), ("/v1/ns/instance", 404)] {
+        first.ask_with("POST", path, &[("Request-Source", &source)]).expect_refusal(status, STEP);
     }
     assert!(states(first).unwrap().contains(&(source, "DOWN".to_owned())));
     assert!(trio.servers[0].log().contains(STEP));
