@@ -67,6 +67,20 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
+/// Masks the passwords of the URLs in a text, such as `http://shop:secret@host`.
+pub(crate) fn without_passwords(text: &str) -> String {
+    let mask = |word: &str| {
+        let (login, host) = word.rsplit_once('@')?;
+        let user_at = login.find("://").map_or(0, |at| at + "://".len());
+        let (start, password) = login.split_at_checked(user_at + login.get(user_at..)?.find(':')?)?;
+        // The name of a service has a group and `@@`, and the path of a URL follows a port.
+        let is_port =
+            password.split_once('/').is_some_and(|(port, _)| port.trim_start_matches(':').parse::<u16>().is_ok());
+        if login.ends_with('@') && user_at == 0 || is_port { None } else { Some(format!("{start}:******@{host}")) }
+    };
+    text.split(' ').map(|word| mask(word).unwrap_or_else(|| word.to_owned())).collect::<Vec<_>>().join(" ")
+}
+
 /// Escapes the control characters of a text, for example a line break as `\n`. Every text that comes from a client or a
 /// file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a log, or send
 /// commands to a terminal.
@@ -80,4 +94,20 @@ pub(crate) fn one_line(text: &str) -> String {
         }
     }
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_password_of_a_url_is_masked() {
+        for (text, expected) in [
+            ("value 'http://shop:s3cret@host:8848/x' is wrong", "value 'http://shop:******@host:8848/x' is wrong"),
+            ("shop:p@ss/word@host", "shop:******@host"),
+            ("http://shop@host ann@example.org G:1@@orders http://host:80/a?s=G@@s", ""),
+        ] {
+            assert_eq!(without_passwords(text), if expected.is_empty() { text } else { expected });
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use crate::error::{Error, Result, one_line};
+use crate::error::{Error, Result, one_line, without_passwords};
 use crate::model::verdict::Verdict;
 
 /// Exit code when a node or a command has failed, or when the [`Verdict`] is bad.
@@ -40,6 +40,6 @@ pub(super) fn print(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> ExitC
 /// Prints an error as one line on standard error and returns the exit code.
 pub(super) fn fail(code: u8, text: &str) -> ExitCode {
     // If standard error can't be written, the exit code alone has to say that something failed.
-    let _ = writeln!(io::stderr().lock(), "nacre: {}", one_line(text));
+    let _ = writeln!(io::stderr().lock(), "nacre: {}", one_line(&without_passwords(text)));
     ExitCode::from(code)
 }

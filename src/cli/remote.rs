@@ -21,6 +21,7 @@ pub(crate) struct ServerFlags {
     ///
     /// Add the context path if it is neither /nacos nor /.
     #[arg(long, global = true, value_name = "URL", env = "NACRE_SERVER", default_value = "http://127.0.0.1:8848")]
+    #[arg(hide_env_values = true)]
     pub(crate) server: String,
     /// User to log in as
     #[arg(long, global = true, value_name = "NAME", env = "NACRE_USERNAME", help_heading = "Authentication")]

@@ -45,6 +45,14 @@ pub(crate) fn set_mode(_path: &Path, _mode: u32) -> io::Result<()> {
     }
 }
 
+/// Takes all rights to a file from the users who are neither its owner nor in its group.
+pub(crate) fn close_to_others(path: &Path) -> io::Result<()> {
+    match mode(&std::fs::metadata(path)?) {
+        Some(mode) if mode & 0o007 != 0 => set_mode(path, mode & 0o7770),
+        _ => Ok(()),
+    }
+}
+
 /// Fails if the rights or a read-only disk keep this process from writing to `dir`. On Windows, only a write shows that.
 pub(crate) fn check_writable(_dir: &Path) -> io::Result<()> {
     #[cfg(unix)]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use super::sources::Sources;
 use super::{Flags, properties_path};
 use crate::error::{Error, Result};
+use crate::os::rights::WithMode as _;
 
 pub(super) const TEMPLATE: &str = include_str!("../../conf/application.properties");
 
@@ -25,7 +26,9 @@ pub(crate) fn write_template(
     let fault = |fault: String| Error::Setup(format!("{} {fault}", path.display()));
     let unwritable = |error| fault(format!("can't be written: {error}"));
     fs::create_dir_all(home.join("conf")).map_err(unwritable)?;
-    let mut file = fs::File::create_new(&path).map_err(|error| match error.kind() {
+    // The file will hold keys and passwords.
+    let created = fs::File::options().write(true).create_new(true).with_mode(0o600).open(&path);
+    let mut file = created.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => fault("exists already and stays as it is; choose another --home".to_owned()),
         _ => unwritable(error),
     })?;

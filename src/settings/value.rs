@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
-use crate::error::one_line;
+use crate::error::{one_line, without_passwords};
 
 /// If the value of a property is invalid, the error message shows at most this many characters of it.
 const SHOWN_CHARS: usize = 120;
@@ -214,6 +214,7 @@ fn is_of_name(c: char) -> bool {
 
 /// Returns the beginning of a text in a form that is safe to show on one line. For example, a line break becomes `\n`.
 pub(super) fn shown(text: &str) -> String {
+    let text = &without_passwords(text);
     match text.char_indices().nth(SHOWN_CHARS) {
         Some((end, _)) => one_line(text.split_at(end).0) + "...",
         None => one_line(text),

@@ -25,6 +25,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 
+use crate::os::rights::{self, WithMode as _};
 use crate::os::{files, names};
 use crate::settings::LogLimits;
 
@@ -76,9 +77,9 @@ impl RollingLog {
     /// Appends complete lines to the current file. If necessary, begins a new file first. When an error is returned,
     /// none of the lines is in the log.
     pub(super) fn append(&self, lines: &[u8], today: Date) -> io::Result<()> {
-        fs::create_dir_all(&self.dir)?;
+        fs::DirBuilder::new().recursive(true).with_mode(0o750).create(&self.dir)?;
         let path = self.dir.join(self.current_name(today));
-        let open = || File::options().create(true).append(true).open(&path);
+        let open = || File::options().create(true).append(true).with_mode(0o640).open(&path);
         let mut file = open()?;
         let metadata = file.metadata()?;
         let mut length = metadata.len();
@@ -112,6 +113,10 @@ impl RollingLog {
         let oldest_day = max_age.and_then(|age| today.checked_sub(age).ok());
         let mut room = self.limits.total_bytes.saturating_sub(self.max_file_bytes());
         let mut files = self.rolled_files()?;
+        // Earlier releases have left their logs open to all users. A file of another owner stays as it is.
+        for name in files.iter().map(|file| &file.name).chain([&current]) {
+            let _ = rights::close_to_others(&self.dir.join(name));
+        }
         files.retain(|file| file.name != current);
         files.sort_unstable();
         for file in files.iter().rev() {

@@ -12,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::import::folder;
 use crate::model::verdict::Verdict;
 use crate::os::names;
+use crate::os::rights::{self, WithMode as _};
 use crate::wire::archive::layout::{self, MANIFEST_FILE};
 use crate::wire::archive::pulled::Earlier;
 use crate::wire::source::{Choice, Source, Wanted, plain};
@@ -113,7 +114,7 @@ pub(super) fn run(
         let file = real.join(path);
         file.parent()
             .map_or(Ok(()), fs::create_dir_all)
-            .and_then(|()| fs::write(&file, text))
+            .and_then(|()| write_closed(&file, text))
             .map_err(|error| failed(path, error))?;
     }
     removed.iter().try_for_each(|path| fs::remove_file(real.join(path)).map_err(|error| failed(path, error)))?;
@@ -127,6 +128,14 @@ pub(super) fn run(
         &json!({ "written": true, "new": new, "changed": changed, "removed": removed.len(), "unchanged": unchanged }),
     );
     Ok(Verdict::Good)
+}
+
+/// Writes a configuration, which may hold passwords, so that other users of the machine can't read it.
+fn write_closed(file: &Path, text: &str) -> io::Result<()> {
+    let mut writer = fs::File::options().write(true).create(true).truncate(true).with_mode(0o600).open(file)?;
+    // Only its owner may change the mode of a file that is there already, and some file systems have no modes.
+    let _ = rights::close_to_others(file);
+    writer.write_all(text.as_bytes())
 }
 
 /// Gives a file all of its new text or none, also on a full disk. A link stays one.
