@@ -14,7 +14,9 @@ mod digests;
 pub(crate) mod filler;
 pub(crate) mod keyring;
 pub(crate) mod lockout;
+pub(crate) mod logouts;
 pub(crate) mod password;
+pub(crate) mod patterns;
 mod signature;
 pub(crate) mod token;
 mod trace;
@@ -37,6 +39,7 @@ use crate::os::clock::wall_now;
 use crate::registry::Settings;
 use filler::Fillers;
 use keyring::{Keyring, Loan};
+use logouts::Logouts;
 use password::{Attempt, Passwords};
 use token::{Claims, TokenError, Tokens};
 use trace::Trace;
@@ -134,9 +137,10 @@ pub(crate) struct Auth {
     guarded: AtomicU8,
     policy: RwLock<Arc<Policy>>,
     pub(crate) passwords: Passwords,
+    pub(crate) logouts: Logouts,
     fillers: Fillers,
     pub(crate) trace: Trace,
-    /// Whether the default password of Nacos is refused, because this node is about to replace it.
+    /// Whether the default password of Nacos is refused for the first administrator.
     pub(crate) bars_default_password: AtomicBool,
     /// Checks the passwords of clients that are not logged in. One thread is enough, because the node remembers a right
     /// password and doesn't check it again. The single thread also limits attackers to about 20 guesses a second in
@@ -214,6 +218,7 @@ impl Auth {
             guarded: AtomicU8::new(guarded(&options, areas)),
             policy: RwLock::new(Arc::new(Policy::new(options, None)?)),
             passwords: Passwords::new()?,
+            logouts: Logouts::default(),
             fillers: Fillers::default(),
             trace: Trace::default(),
             bars_default_password: AtomicBool::new(false),
@@ -275,7 +280,8 @@ impl Auth {
         if verified.len() >= MAX_VERIFIED {
             verified.clear();
         }
-        if token.len() <= MAX_VERIFIED_BYTES {
+        // A session can end at any time, and sends few requests.
+        if token.len() <= MAX_VERIFIED_BYTES && claims.session.is_none() {
             verified.insert(token.into(), (claims.expires_s, login.clone()));
         }
         Ok(login)
@@ -298,6 +304,9 @@ impl Auth {
             Err(TokenError::Invalid) => policy.keyring.read(token, at_s)?,
             read => read?,
         };
+        if claims.session.as_ref().is_some_and(|session| self.logouts.has(&claims.user, session)) {
+            return Err(TokenError::Expired);
+        }
         let is_outside_session = claims.password.is_some() && settings.outsider(&claims.user).is_some();
         let login =
             Login { ends_s: is_outside_session.then_some(claims.expires_s), ..Login::of(settings, &claims.user) };

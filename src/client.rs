@@ -48,6 +48,8 @@ pub(crate) struct Reply {
     location: Option<String>,
     /// The right that the user lacks, if the server is nacre.
     needed_right: Option<String>,
+    /// Whether the server is nacre, and refuses all requests of this machine.
+    is_machine_refused: bool,
     body: Vec<u8>,
 }
 
@@ -203,6 +205,11 @@ impl Client {
         if client.endpoint.context.is_none() {
             client.try_without_context();
         }
+        if let Some(refusal) = client.greeting.as_ref().ok().filter(|reply| reply.is_machine_refused) {
+            let json = refusal.json().unwrap_or_default();
+            let reason = json.get("message").and_then(Value::as_str).unwrap_or_default();
+            return Err(Error::Denied(format!("{}: {reason}", client.place())));
+        }
         Ok(client)
     }
 
@@ -351,7 +358,9 @@ fn send(request: RequestBuilder) -> Result<Reply, Fault> {
     let location = location.and_then(|location| Some(location.to_str().ok()?.split('?').next()?.to_owned()));
     let needed_right = response.headers().get("nacre-needed-right");
     let needed_right = needed_right.map(|right| String::from_utf8_lossy(right.as_bytes()).into_owned());
-    let mut reply = Reply { status: response.status().as_u16(), location, needed_right, body: Vec::new() };
+    let is_machine_refused = response.headers().contains_key("nacre-refused");
+    let mut reply =
+        Reply { status: response.status().as_u16(), location, needed_right, is_machine_refused, body: Vec::new() };
     let length = response.take(MAX_BODY_BYTES + 1).read_to_end(&mut reply.body).map_err(|error| fault_of(&error))?;
     if length as u64 > MAX_BODY_BYTES { Err(Fault::TooLarge) } else { Ok(reply) }
 }

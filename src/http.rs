@@ -22,6 +22,7 @@ mod availability;
 pub(crate) mod backup;
 pub(crate) mod body;
 pub(crate) mod call;
+mod callers;
 mod change;
 pub(crate) mod console;
 pub(crate) mod core;

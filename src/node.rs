@@ -14,6 +14,7 @@
 //! handles a signal, installs a logger or ends the process. Each node has a runtime of its own, so a stop ends all of its
 //! tasks, including those of libraries, and no caller can starve it.
 
+pub(crate) mod access;
 mod accounts;
 mod address;
 mod address_server;

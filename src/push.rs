@@ -80,8 +80,9 @@ const MAX_SHOWN_BYTES: usize = 64 << 10;
 
 /// Says who has subscribed. This module only keeps it for the [`Gate`], because it knows nothing about logins.
 pub(crate) type Proof = Box<dyn Any + Send + Sync>;
-/// Decides whether a subscriber may get a datagram about a service now.
-pub(crate) type Gate = Box<dyn Fn(&ServiceKey, Option<&Proof>) -> bool + Send>;
+/// Decides whether a subscriber may get a datagram about a service now. The addresses are those of its request and of its
+/// datagrams.
+pub(crate) type Gate = Box<dyn Fn(&ServiceKey, [IpAddr; 2], Option<&Proof>) -> bool + Send>;
 
 /// Returns after how many ms a silent client loses its subscription. The time begins again whenever the client asks for
 /// the list of instances or acknowledges a datagram.
@@ -105,6 +106,8 @@ struct Shared {
     wake: Notify,
     /// Number of subscriptions. While it is 0, changes of services are ignored.
     count: AtomicUsize,
+    /// Whether the sender has to ask the gate about all subscriptions.
+    needs_review: AtomicBool,
     /// Whether a warning about too many subscriptions has already been logged.
     warned: AtomicBool,
     clock: AwakeClock,
@@ -146,6 +149,7 @@ impl Push {
             changed: Mutex::default(),
             wake: Notify::new(),
             count: AtomicUsize::new(0),
+            needs_review: AtomicBool::new(false),
             warned: AtomicBool::new(false),
             clock,
             allow_client_ip: RwLock::new(allow_client_ip),
@@ -215,6 +219,11 @@ impl Push {
     pub(crate) fn forget(&self, stored: Vec<(SubscriptionKey, Arc<Subscription>)>) {
         let mut state = self.state();
         stored.into_iter().for_each(|(key, _)| state.subscriptions.forget(key));
+    }
+
+    /// Ends the subscriptions that new settings don't allow, so that none of them is restored after a restart.
+    pub(crate) fn review(&self) {
+        self.0.needs_review.store(true, Ordering::SeqCst);
     }
 
     fn is_allowed(&self, ip: &IpAddr) -> bool {

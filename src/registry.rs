@@ -44,6 +44,7 @@ mod namespace;
 mod newcomers;
 mod numbers;
 mod protection;
+mod refusals;
 pub(crate) mod rejections;
 mod rows;
 mod service;
@@ -494,7 +495,11 @@ impl Registry {
                 Some(Change::Settings { service, new: false })
             }
             Row::Setting(key, setting) => {
+                let ends_rights = self.settings.would_end_rights(&key, setting.as_deref());
                 self.settings.apply(key, setting);
+                if ends_rights {
+                    self.subscriptions.void();
+                }
                 None
             }
             Row::Configuration(key, record) => self.configurations.apply(key, record).map(Change::Configuration),

@@ -53,7 +53,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use auth::GuardSettings;
-pub(crate) use auth::{AuthSettings, Secret, TOKEN_KEY};
+pub(crate) use auth::{AuthSettings, Secret};
 use backup::BackupSettings;
 pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
 pub(crate) use diff::{Diff, diff};
@@ -271,9 +271,11 @@ impl Config {
     /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a
     /// restart keep their old values. Afterwards, [`diff()`] only finds these properties.
     ///
-    /// This function changes the fields `settings`, `members`, `named_by`, `tls` and `member_tls`. The running parts get
-    /// all other values from `later` itself.
+    /// This function changes the fields `settings`, `members`, `named_by`, `auth`, `guards`, `tls` and `member_tls`. The
+    /// running parts get all other values from `later` itself.
     pub(crate) fn take_live(&mut self, later: Config) {
+        self.auth = later.auth.clone();
+        self.guards = later.guards.clone();
         self.tls = later.tls.clone();
         self.member_tls = later.member_tls.clone();
         let is_live: Vec<bool> = later.settings.iter().map(|new| diff::is_live(new.key, self, &later)).collect();

@@ -2,6 +2,8 @@
 
 pub(crate) mod directory;
 pub(crate) mod lapse;
+pub(crate) mod logouts;
+pub(crate) mod offers;
 pub(crate) mod outsiders;
 pub(crate) mod provider;
 
@@ -12,17 +14,14 @@ use std::time::Duration;
 
 use crate::api::{self, Admitted, App};
 use crate::auth::access::{self, is_admin};
-use crate::auth::keyring::{OWN, Offer};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
-use crate::auth::{Auth, Login, filler, now_s};
+use crate::auth::{Auth, Login, filler, now_s, patterns};
 use crate::error::{Error, Result};
 use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
 use crate::model::command::Command;
 use crate::model::settings::User;
 
-/// The path at which members exchange the keys that they lend each other.
-pub(crate) const KEYS_PATH: &str = "/v1/core/cluster/token-keys";
 /// The maximum length of the name of a user or role, in characters.
 pub(crate) const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
@@ -136,20 +135,6 @@ pub(crate) fn read_token(app: &App, token: &str) -> Option<Claims> {
     app.auth.read_token(app.registry.settings(), token).ok().map(|(claims, _)| claims)
 }
 
-/// Returns the key that this node lends its peers.
-pub(crate) fn offer_key(app: &App) -> Offer {
-    Offer { from: app.members.own().address(), loan: app.auth.policy().keyring.loans().remove(OWN) }
-}
-
-/// Accepts the tokens of the key that a peer lends. The caller has checked that the offer comes from a member.
-pub(crate) fn accept_key(app: &App, offer: Offer) -> Result<()> {
-    if !app.is_member() || !app.members.knows(&offer.from) {
-        return Err(Error::Refused("the sender is not in the list of members".into()));
-    }
-    app.auth.policy().borrow_key(&offer.from, offer.loan);
-    Ok(())
-}
-
 /// Decides about a name and a password. Every login by password goes through here.
 pub(crate) async fn log_in(app: &Arc<App>, attempt: &Attempt, address: IpAddr, purpose: Purpose) -> Result<Checked> {
     let check = check_password(app, attempt, address, purpose);
@@ -210,8 +195,7 @@ async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
     if filler::is_filler(&attempt.user, &attempt.password) {
         return Ok(Verdict::Wrong);
     }
-    let is_default = attempt.user == ADMIN_USER && password::is_default(&attempt.password);
-    if is_default && app.auth.bars_default_password.load(Ordering::Acquire) {
+    if is_barred(app, &attempt.user, &attempt.password) {
         return Ok(Verdict::Wrong);
     }
     if let Some(verdict) = app.auth.passwords.recall(attempt, app.clock.now_ms()) {
@@ -230,6 +214,20 @@ async fn verdict_on(app: &Arc<App>, attempt: &Attempt) -> Result<Verdict> {
         Ok(is_right) => Ok(app.auth.passwords.adopt(attempt, *is_right, app.clock.now_ms())),
         Err(refusal) => refusal,
     }
+}
+
+/// Whether this is the login of Nacos' manual, and the operator has not allowed it.
+fn is_barred(app: &App, user: &str, password: &str) -> bool {
+    user == ADMIN_USER && password::is_default(password) && app.auth.bars_default_password.load(Ordering::Acquire)
+}
+
+/// Fails if `user` couldn't log in with this password.
+fn check_new_password(app: &App, admitted: &Admitted, user: &str, password: &str) -> Result<()> {
+    outsiders::check_new_password(app, user, admitted.user().map(|caller| &**caller))?;
+    if is_barred(app, user, password) {
+        return Err(Error::Input(format!("everybody knows this password of {ADMIN_USER}; choose another one")));
+    }
+    filler::check_new_password(user, password)
 }
 
 /// Returns the proof for a token that grants nothing, also after logins have been switched on.
@@ -269,8 +267,7 @@ pub(crate) fn stored_hash(app: &App, user: &str) -> Option<String> {
 pub(crate) async fn create_user(app: &App, admitted: &Admitted, user: Arc<str>, password: String) -> Result<()> {
     check_text("username", &user, MAX_NAME_CHARS)?;
     check_text("password", &password, MAX_PASSWORD_CHARS)?;
-    outsiders::check_new_password(app, &user, admitted.user().map(|caller| &**caller))?;
-    filler::check_new_password(&user, &password)?;
+    check_new_password(app, admitted, &user, &password)?;
     if app.registry.settings().user(&user).is_some() {
         return Err(Error::Input(format!("user '{user}' already exist!")));
     }
@@ -288,8 +285,7 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
     check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
-    outsiders::check_new_password(app, &user, admitted.user().map(|caller| &**caller))?;
-    filler::check_new_password(&user, &password)?;
+    check_new_password(app, admitted, &user, &password)?;
     let stored = || settings.user(&user).map(|user| user.password_hash);
     let mut tries = 0;
     let hash = loop {
@@ -355,6 +351,13 @@ pub(crate) async fn permit(app: &App, admitted: &Admitted, (role, resource, acti
     check_text("resource", &resource, MAX_RESOURCE_CHARS)?;
     if !ACTIONS.contains(&&*action) {
         return Err(Error::Input("action must be r, w or rw".into()));
+    }
+    if !patterns::can_match(&resource) {
+        let mut meant = patterns::meant(&resource);
+        if meant.is_empty() {
+            meant = vec!["NAMESPACE:GROUP:config/DATAID".into(), "NAMESPACE:GROUP:naming/SERVICE".into()];
+        }
+        return Err(Error::Input(format!("the resource '{resource}' matches nothing; write {}", meant.join(" or "))));
     }
     outsiders::prepare_role(app, admitted, &role).await?;
     change(app, admitted, AccountChange::Permit { role, resource, action }).await

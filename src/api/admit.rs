@@ -1,7 +1,10 @@
 //! Decides whether a request may reach its use case.
 //!
 //! A transport says what the request [needs](Need), what it offers as [`Credentials`], and which services it names.
-//! The last two are closures, because a node without logins reads neither.
+//! The last two are closures, because a node without logins reads neither. Before that, [`callers`] decides whether the
+//! machine may call at all.
+
+pub(crate) mod callers;
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -24,6 +27,7 @@ use crate::model::rejection::Rejection;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 use crate::net::conn::Conn;
+use crate::net::proxy::Caller;
 
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";
@@ -39,6 +43,7 @@ pub(crate) struct Admitted {
     address: Option<IpAddr>,
     /// Whether the client is on another machine. Only requests over HTTP say this.
     is_remote: bool,
+    caller: Caller,
     read_at: Option<Instant>,
     /// When the request came into the cluster, if it is of a kind that members forward.
     stamp: Option<Stamp>,
@@ -77,6 +82,7 @@ impl Admitted {
             standing,
             address: None,
             is_remote: false,
+            caller: Caller::Local,
             read_at: None,
             stamp: None,
             forwarded: None,
@@ -126,7 +132,16 @@ impl Admitted {
 
     /// Adds whether the request has come over `conn` from another machine.
     pub(crate) fn over(self, conn: &Conn) -> Self {
-        Self { is_remote: conn.origin().is_remote(), ..self }
+        Self { is_remote: conn.origin().is_remote(), ..self.sent_by(conn.origin().caller()) }
+    }
+
+    /// Adds the machine that has sent the request.
+    pub(crate) fn sent_by(self, caller: Caller) -> Self {
+        Self { caller, ..self }
+    }
+
+    pub(super) fn caller(&self) -> Caller {
+        self.caller
     }
 
     pub(super) fn is_remote(&self) -> bool {
@@ -274,6 +289,8 @@ pub(crate) enum Denial {
     Closed(Closed),
     /// This member is not fit, and knows of a better one.
     Unfit(Trouble),
+    /// No setting lets this machine call the node.
+    Foreign(Caller),
     NoLogin,
     Token(TokenError),
     Rights(Refusal),
@@ -292,7 +309,7 @@ impl Denial {
         match self {
             Self::NoLogin | Self::Token(_) => Some(Rejection::Login),
             Self::Rights(_) => Some(Rejection::Permission),
-            Self::Closed(_) | Self::Unfit(_) | Self::LoginsOff => None,
+            Self::Closed(_) | Self::Unfit(_) | Self::Foreign(_) | Self::LoginsOff => None,
         }
     }
 
@@ -301,6 +318,7 @@ impl Denial {
         match self {
             Self::Closed(Closed { status, obstacle }) => obstacle.unwrap_or(status.name()).into(),
             Self::Unfit(trouble) => trouble.to_string(),
+            Self::Foreign(caller) => callers::refusal(&[*caller]),
             Self::NoLogin => "unknown user!".into(),
             Self::Token(error) => error.to_string(),
             Self::Rights(Refusal::Forbidden(_)) => FORBIDDEN.into(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::accounts::{directory, lapse};
+use super::admit::callers;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::{App, backups};
@@ -28,7 +29,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 12] = [
+const TROUBLES: [(&str, u64, &str, Condition); 13] = [
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -52,6 +53,7 @@ const TROUBLES: [(&str, u64, &str, Condition); 12] = [
         Some(of_node(app, &format!("the directory can't be asked: {}", directory::outage(app)?.reason)))
     }),
     ("authentication", 1, "authentication is as intended again", |app| Some(of_node(app, &lapse::trouble(app)?))),
+    ("refused", 0, "the node no longer refuses other machines", |app| Some(of_node(app, &callers::trouble(app)?))),
     ("quota", 1, "the configurations have enough room again", |app| {
         let is_tight = app.registry.configurations().usage().text_bytes() > app.quota().bytes / 100 * QUOTA_PERCENT;
         is_tight.then(|| format!("the configurations take more than {QUOTA_PERCENT} % of their quota"))

@@ -6,8 +6,9 @@ use ipnet::IpNet;
 use parking_lot::RwLock;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use super::accounts::lapse::Lapse;
-use super::accounts::outsiders;
+use super::accounts::lapse::{self, Lapse};
+use super::accounts::{logouts, outsiders};
+use super::admit::callers::Callers;
 use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
@@ -35,7 +36,7 @@ use crate::model::fault::Faults;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 use crate::net::work_queue::{WorkQueue, spare_threads};
-use crate::os::network::Interfaces;
+use crate::os::network::{Interfaces, host_name};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::{Config, JournalSettings, Lookup, NamedBy, StoreSettings, V1Like};
@@ -95,6 +96,9 @@ pub(crate) struct App {
     pub(crate) push: Push,
     /// Checks logins and rights.
     pub(crate) auth: Auth,
+    pub(crate) callers: Callers,
+    /// The patterns of this machine's host names, in lower case.
+    pub(crate) own_names: Vec<String>,
     /// Counts the answered requests by route and status, for the metrics.
     pub(crate) traffic: Traffic,
     /// Says which paths below `/actuator` are open to clients, for example the one for the metrics. Also contains the
@@ -132,7 +136,8 @@ pub(crate) struct App {
     pub(crate) journal: Journal,
     pub(crate) journal_settings: JournalSettings,
     pub(crate) outsiders: outsiders::Shared,
-    pub(super) lapse: RwLock<Lapse>,
+    pub(super) lapse: Lapse,
+    pub(super) logouts: logouts::File,
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
     pub(crate) faults: Arc<Faults>,
@@ -158,6 +163,13 @@ pub(crate) struct AppParts {
     pub(crate) switch_lookup: mpsc::Sender<SwitchLookup>,
 }
 
+/// Returns the patterns of the names of this machine, whose node is listed as `listed`. No website can have such a name.
+fn own_names(listed: &str) -> Vec<String> {
+    let host = host_name().unwrap_or_default();
+    let short = host.split('.').next().unwrap_or_default();
+    ["localhost", "*.localhost", listed, &host, short, &format!("{short}.local")].map(str::to_ascii_lowercase).into()
+}
+
 impl App {
     /// Puts the running `parts` together with the state of the use cases, which begins empty.
     pub(crate) fn new(config: &Config, parts: AppParts) -> Self {
@@ -166,6 +178,7 @@ impl App {
         live.set_hosts(config.guards.hosts.clone());
         let alarms = Alarms::default();
         *alarms.notifications.settings.write() = config.notify.0.clone();
+        let own_names = own_names(&parts.members.own().ip);
         let exposes = |name| config.metrics.exposes(name);
         Self {
             registry: parts.registry,
@@ -179,7 +192,10 @@ impl App {
             function_mode: config.function_mode.map(str::to_owned),
             live,
             push: parts.push,
+            logouts: logouts::File::restore(config, &parts.auth),
             auth: parts.auth,
+            callers: Callers::new(config),
+            own_names,
             traffic: parts.traffic,
             actuator: Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect: parts.collect },
             console: parts.console,
@@ -206,7 +222,7 @@ impl App {
             journal: parts.journal,
             journal_settings: config.journal.clone(),
             outsiders: outsiders::Shared::default(),
-            lapse: RwLock::default(),
+            lapse: Lapse::default(),
             alarms,
             backups: Backups::new(config.data_dir.clone()),
             faults: Arc::default(),
@@ -301,6 +317,7 @@ impl App {
             && !self.registry.settings().roles().iter().any(|(role, _)| **role == *ADMIN_ROLE);
         is_missing
             .then(|| "the cluster has no administrator yet".to_owned())
+            .or_else(|| lapse::obstacle(self).map(str::to_owned))
             .or_else(|| super::configurations::preload::obstacle(self))
     }
 

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use super::accounts::lapse;
 use super::{App, room};
 use crate::cluster::links::{Link, Pulse};
 use crate::commit::{compare_clocks, date_ms};
@@ -100,7 +101,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         pending: app.registry.hearing().unchecked.pending_for_pulse(app.clock.now_ms()),
         rejected: app.registry.hearing().rejections.for_pulse(app.clock.now_ms()),
         unchecked: app.registry.hearing().unchecked.for_pulse(app.clock.now_ms()),
-        guarded: Some(app.auth.guarded()),
+        guarded: if lapse::is_newcomer(app) { None } else { Some(app.auth.guarded()) },
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
     }
 }

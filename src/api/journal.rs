@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use super::namespaces::Sight;
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
 use crate::commit::date_ms;
@@ -11,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::journal::{Condition, Visible};
 pub(crate) use crate::journal::{Filter, Host, Look, MAX_PAGE, Page, Past, Timeline};
 use crate::model::ServiceKey;
-use crate::model::journal::{Entry, Kind, Subject};
+use crate::model::journal::{self, Entry, Kind, Subject};
 
 pub(crate) fn condition(app: &App) -> Condition {
     app.journal.condition()
@@ -27,7 +28,8 @@ pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool
         }
         Kind::Configuration => Access::Configuration(Action::Read),
         Kind::Account => READ_ACCOUNTS,
-        Kind::Namespace | Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,
+        Kind::Namespace => return Sight::of(app, admitted).has(&subject.namespace),
+        Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,
     };
     let Subject { namespace, group, name, .. } = subject;
     admitted.would_have(app, access, || Names { namespace, service: format!("{group}@@{name}").into() })
@@ -50,9 +52,16 @@ pub(crate) fn entries(app: &Arc<App>, admitted: &Admitted, filter: Filter) -> Re
     if filter.from_ms.zip(filter.to_ms).is_some_and(|(from_ms, to_ms)| from_ms > to_ms) {
         return Err(Error::Input("from must not be later than to".into()));
     }
+    let sees_totals = Sight::of(app, admitted).has_all();
     let (reader, admitted) = (app.clone(), admitted.clone());
     let visible: Visible = Box::new(move |subject| may_see(&reader, &admitted, subject));
-    app.journal.read(move |database| database.page(&filter, &visible))
+    let mut page = app.journal.read(move |database| database.page(&filter, &visible))?;
+    if !sees_totals {
+        // A start counts the instances of all namespaces.
+        let starts = page.entries.iter_mut().filter(|entry| entry.action == journal::Action::Started);
+        starts.for_each(|entry| entry.detail.clear());
+    }
+    Ok(page)
 }
 
 /// Returns the number of the change of a configuration that `entry` is about, if the history still has it.

@@ -66,10 +66,15 @@ impl LiveSettings {
         self.hosts.set(hosts);
     }
 
-    /// Returns the patterns of the host names under which browsers may use the node, or `None` if all are allowed.
+    /// Whether the operator has listed host names.
     #[inline]
-    pub(crate) fn hosts(&self) -> Option<Arc<[String]>> {
-        self.hosts.get()
+    pub(crate) fn has_hosts(&self) -> bool {
+        self.hosts.has_names.load(Ordering::Acquire)
+    }
+
+    /// Returns the patterns of these names.
+    pub(crate) fn hosts(&self) -> Arc<[String]> {
+        self.hosts.names.read().clone()
     }
 
     /// Returns the maximum size of a request body from a client, in bytes.

@@ -1,11 +1,14 @@
 //! The use cases of the labels of namespaces, which are their names and descriptions.
 //!
 //! Clients can use a namespace without a label. When a label is removed, its services and configurations stay.
+//! A caller only learns of the namespaces in which they have a right, so every read goes through a [`Sight`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::api::{self, Admitted, App};
+use crate::auth::Area;
+use crate::auth::access::{ADMIN, Names, has_right_in};
 use crate::error::{Error, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::{Command, LabelChange, LabelText, Outcome};
@@ -19,29 +22,70 @@ const MAX_NAME_CHARS: usize = 128;
 /// The maximum length of the description of a namespace, in characters.
 const MAX_DESCRIPTION_CHARS: usize = 256;
 
-/// Whether `id` is the public namespace or one that somebody has created.
+/// The namespaces as one caller knows them. Any other one seems not to exist, except that the public one seems empty.
+pub(crate) struct Sight<'a> {
+    app: &'a App,
+    is_unlimited: bool,
+    user: Option<Arc<str>>,
+}
+
+impl<'a> Sight<'a> {
+    pub(crate) fn of(app: &'a App, admitted: &Admitted) -> Self {
+        let is_unlimited = admitted.would_have(app, ADMIN, || Names::group("*", "*"));
+        Self { app, is_unlimited, user: admitted.user().cloned() }
+    }
+
+    /// Returns the sight of a visitor of the console, whose request may have been refused.
+    pub(crate) fn of_visitor(app: &'a App, user: Option<Arc<str>>) -> Self {
+        Self { app, is_unlimited: !app.auth.guards(Area::Console), user }
+    }
+
+    /// Whether the caller has a right in this namespace.
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.is_unlimited || self.user.as_ref().is_some_and(|user| has_right_in(self.app.registry.settings(), user, id))
+    }
+
+    /// Whether the caller has a right in every namespace, so that totals tell them nothing new.
+    pub(crate) fn has_all(&self) -> bool {
+        self.has("*")
+    }
+
+    /// Whether `id` is the public namespace or one that somebody has created.
+    pub(crate) fn exists(&self, id: &str) -> bool {
+        id == DEFAULT_NAMESPACE || self.find(id).is_some()
+    }
+
+    /// Returns the label of a namespace that somebody has created.
+    pub(crate) fn find(&self, id: &str) -> Option<Namespace> {
+        if self.has(id) { self.app.registry.settings().namespace(id) } else { None }
+    }
+
+    /// Returns the IDs and labels of all namespaces that somebody has created.
+    pub(crate) fn all(&self) -> Vec<(Arc<str>, Namespace)> {
+        self.app.registry.settings().namespaces().into_iter().filter(|(id, _)| self.has(id)).collect()
+    }
+
+    /// Returns the names by which people know the namespaces.
+    pub(crate) fn labels(&self) -> Labels {
+        self.all().into_iter().map(|(id, label)| (id, label.name)).collect()
+    }
+
+    /// Returns the IDs of the namespaces that have configurations, each with their number.
+    pub(crate) fn with_configurations(&self) -> BTreeMap<Box<str>, usize> {
+        let counts = self.app.registry.configurations().counts().into_iter();
+        counts.filter(|(id, _)| self.has(id)).map(|(id, count)| ((*id).into(), count)).collect()
+    }
+
+    /// Returns a function that counts the configurations of a namespace. An empty ID stands for the public one.
+    pub(crate) fn configuration_counts(&self) -> impl Fn(&str) -> usize + use<> {
+        let counts = self.with_configurations();
+        move |id| counts.get(if id.is_empty() { DEFAULT_NAMESPACE } else { id }).copied().unwrap_or_default()
+    }
+}
+
+/// Whether `id` is the public namespace or one that somebody has created, for a use case that checks the rights itself.
 pub(crate) fn exists(app: &App, id: &str) -> bool {
     id == DEFAULT_NAMESPACE || app.registry.settings().namespace(id).is_some()
-}
-
-/// Returns the label of a namespace that somebody has created.
-pub(crate) fn find(app: &App, id: &str) -> Option<Namespace> {
-    app.registry.settings().namespace(id)
-}
-
-/// Returns the IDs and labels of all namespaces that somebody has created.
-pub(crate) fn all(app: &App) -> Vec<(Arc<str>, Namespace)> {
-    app.registry.settings().namespaces()
-}
-
-/// Returns the IDs of the namespaces that have configurations, each with their number.
-pub(crate) fn with_configurations(app: &App) -> BTreeMap<Box<str>, usize> {
-    app.registry.configurations().counts().into_iter().map(|(id, count)| ((*id).into(), count)).collect()
-}
-
-/// Returns the names by which people know the namespaces.
-pub(crate) fn labels(app: &App) -> Labels {
-    app.registry.settings().labels()
 }
 
 /// Creates a label. Returns `false` if the namespace has one already.
@@ -57,12 +101,6 @@ pub(crate) async fn rename(app: &App, admitted: &Admitted, id: Arc<str>, label: 
 /// Removes a label, if it exists.
 pub(crate) async fn remove(app: &App, admitted: &Admitted, id: Arc<str>) -> Result<()> {
     api::change(app, admitted, Command::Label(LabelChange::Remove(id))).await.map(drop)
-}
-
-/// Returns a function that counts the configurations of a namespace. An empty ID stands for the public one.
-pub(crate) fn configuration_counts(app: &App, _: &Admitted) -> impl Fn(&str) -> usize + use<> {
-    let counts = app.registry.configurations().counts();
-    move |id| counts.get(if id.is_empty() { DEFAULT_NAMESPACE } else { id }).copied().unwrap_or_default()
 }
 
 /// Whether `id` has a valid form for the ID of a new namespace. The ID `public` is refused, because it belongs to the

@@ -10,7 +10,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::admit::{Credentials, Need, would_admit};
+use super::admit::{Credentials, Need, callers, would_admit};
 use super::kit::recovery;
 use super::services::check_format;
 use super::{Admitted, App};
@@ -18,6 +18,7 @@ use crate::auth::Area;
 use crate::auth::access::{Names, READ};
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
+use crate::net::proxy::Caller;
 use crate::push::streams::{Outbox, Topic};
 use crate::push::{Gate, Proof, Sender, SubscribeRequest, life_ms};
 
@@ -44,13 +45,17 @@ pub(crate) fn subscribe_udp(
 /// Starts the thread that sends datagrams to the subscribers that may read them.
 pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sender> {
     let shared = Arc::clone(app);
-    // On a node that starts with logins, only restored subscriptions lack a caller. They were admitted before the restart,
-    // and count until their clients have had the time to ask again.
+    // On a node that starts with logins, only restored subscriptions lack a caller. Their rights still held at the start. So
+    // they count until their clients have had the time to ask again, unless any right is taken away.
     let restored_until_ms =
         app.auth.is_enabled().then(|| app.clock.now_ms() + life_ms(&app.registry.settings().switches()));
-    let gate: Gate = Box::new(move |service, proof| {
-        let is_restored = proof.is_none() && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms);
-        is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service)
+    let voidings = app.registry.subscriptions().voidings();
+    let gate: Gate = Box::new(move |service, addresses, proof| {
+        let is_restored = proof.is_none()
+            && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms)
+            && shared.registry.subscriptions().voidings() == voidings;
+        addresses.into_iter().all(|ip| callers::is_served(&shared, Caller::At(ip)))
+            && (is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service))
     });
     Sender::start(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate, app.faults.clone())
 }

@@ -194,10 +194,19 @@ pub(crate) fn is_outsider_without_rights(settings: &Settings, user: &str) -> boo
 
 /// Whether `user` has permission to read at least one service in `namespace`.
 pub(crate) fn may_look_into(settings: &Settings, user: &str, namespace: &str) -> bool {
+    has_permission_in(settings, user, namespace, &['r'])
+}
+
+/// Whether `user` has any right in `namespace`.
+pub(crate) fn has_right_in(settings: &Settings, user: &str, namespace: &str) -> bool {
+    has_permission_in(settings, user, namespace, &['r', 'w'])
+}
+
+fn has_permission_in(settings: &Settings, user: &str, namespace: &str, letters: &[char]) -> bool {
     let namespace = namespace_in_patterns(namespace);
     let permits = |pattern: &str, actions: &str| {
         let namespace_pattern = normalized(pattern).split(':').next().unwrap_or_default();
-        actions.contains('r') && matches(namespace_pattern, namespace)
+        actions.contains(letters) && matches(namespace_pattern, namespace)
     };
     is_admin(settings, user) || settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits))
 }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
+use super::logouts::Ended;
 use super::token::{Claims, TokenError, Tokens};
 
 /// The name under which a node keeps the loan that it offers. Those of its peers have their addresses as names.
@@ -24,12 +25,14 @@ pub(crate) struct Loan {
     pub(crate) until_s: u64,
 }
 
-/// What two members tell each other about their keys.
+/// What two members tell each other about their keys and sessions.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Offer {
     /// The address of the member.
     pub(crate) from: String,
     pub(crate) loan: Option<Loan>,
+    #[serde(default)]
+    pub(crate) logouts: Ended,
 }
 
 /// The key that a node signs with, and the loans by their lenders.

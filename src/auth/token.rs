@@ -22,6 +22,9 @@ pub(crate) struct Claims {
     /// no longer matches, and the session ends. It is `None` in tokens that the login API has issued.
     #[serde(rename = "pwd", default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
+    /// The id of the console session, which stays when its token is renewed.
+    #[serde(rename = "sid", default, skip_serializing_if = "Option::is_none")]
+    pub session: Option<String>,
 }
 
 /// The content of a token as it is signed.
@@ -35,6 +38,8 @@ struct Content {
     /// The same digest in a token of the login API. It has a name of its own, because only sessions are renewed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pwh: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sid: Option<String>,
 }
 
 /// Why a token is not accepted.
@@ -78,18 +83,24 @@ impl Tokens {
     /// Issues a token for `user`. `now_s` is the current time in seconds since 1970. In a token for the web console,
     /// `password` is a digest of the user's stored password hash. In all other tokens, it is `None`.
     pub fn issue(&self, user: &str, password: Option<String>, now_s: u64) -> Result<String> {
-        self.issue_until(user, password, now_s.saturating_add(self.ttl_s))
+        self.sign(&Content {
+            sub: user.to_owned(),
+            exp: now_s.saturating_add(self.ttl_s),
+            pwd: password,
+            pwh: None,
+            sid: None,
+        })
     }
 
-    /// Like [`issue`](Self::issue), for a token that ends at `expires_s`.
-    pub(crate) fn issue_until(&self, user: &str, password: Option<String>, expires_s: u64) -> Result<String> {
-        self.sign(&Content { sub: user.to_owned(), exp: expires_s, pwd: password, pwh: None })
+    /// Issues a token of the console session with this id. It ends at `expires_s`.
+    pub(crate) fn issue_session(&self, user: &str, password: String, id: String, expires_s: u64) -> Result<String> {
+        self.sign(&Content { sub: user.to_owned(), exp: expires_s, pwd: Some(password), pwh: None, sid: Some(id) })
     }
 
     /// Issues a token of the login API. It ends at `expires_s`, or when the user no longer has the password with this
     /// digest.
     pub(crate) fn issue_bound(&self, user: &str, password: String, expires_s: u64) -> Result<String> {
-        self.sign(&Content { sub: user.to_owned(), exp: expires_s, pwd: None, pwh: Some(password) })
+        self.sign(&Content { sub: user.to_owned(), exp: expires_s, pwd: None, pwh: Some(password), sid: None })
     }
 
     fn sign(&self, content: &Content) -> Result<String> {
@@ -100,11 +111,13 @@ impl Tokens {
     /// Verifies `token` at the Unix time `now_s`. Returns its content, and the digest of the password that it is bound to.
     pub(crate) fn read(&self, token: &str, now_s: u64) -> Result<(Claims, Option<String>), TokenError> {
         let json = signature::verify(&self.key, token).ok_or(TokenError::Invalid)?;
-        let Content { sub, exp, pwd, pwh } = serde_json::from_slice(&json).map_err(|_| TokenError::Invalid)?;
+        let Content { sub, exp, pwd, pwh, sid } = serde_json::from_slice(&json).map_err(|_| TokenError::Invalid)?;
         if exp <= now_s {
             return Err(TokenError::Expired);
         }
-        Ok((Claims { user: sub, expires_s: exp, password: pwd.clone() }, pwd.or(pwh)))
+        // A session of 0.7.0 has no id, so its end tells it from the user's other ones.
+        let session = sid.or_else(|| pwd.as_ref().map(|_| format!("0-{exp}")));
+        Ok((Claims { user: sub, expires_s: exp, password: pwd.clone(), session }, pwd.or(pwh)))
     }
 }
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 
 use super::exit::{FAILED, MISCONFIGURED, fail};
-use crate::error::Result;
+use crate::error::{Result, without_passwords};
 use crate::node::{self, Controls, Parts, Serving};
 use crate::os::process::{self, CAN_START_AGAIN};
 use crate::os::task::erased;
@@ -159,7 +159,11 @@ fn show_progress() -> impl Fn(Progress) {
 /// Reads the configuration and starts logging.
 fn configure(flags: Flags, start: &StartFlags) -> Result<(Flags, Config, Logging)> {
     let flags = start.complete(flags, settings::environment())?;
-    let config = Config::load(&flags, settings::environment())?;
+    let mut config = Config::load(&flags, settings::environment())?;
+    node::access::complete(&mut config)?;
+    if flags.check_config {
+        node::access::check_list(&config)?;
+    }
     let logging = telemetry::start(&config.log)?;
     Ok((flags, config, logging))
 }
@@ -181,9 +185,10 @@ fn show(config: &Config) -> io::Result<()> {
         writeln!(out, "# ignored, because only Nacos needs them: {}", config.unused.join(", "))?;
     }
     for setting in &config.settings {
+        let (name, value) = (setting.key.name, without_passwords(setting.value()));
         match &setting.source {
-            Source::Default => writeln!(out, "{}={}", setting.key.name, setting.value())?,
-            source => writeln!(out, "{}={}    (from {source})", setting.key.name, setting.value())?,
+            Source::Default => writeln!(out, "{name}={value}")?,
+            source => writeln!(out, "{name}={value}    (from {source})")?,
         }
     }
     out.flush()

@@ -41,7 +41,7 @@ pub(crate) struct Pulse {
     pub(crate) shared: Option<Vec<u64>>,
     /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
     pub(crate) awaits_clients: bool,
-    /// The set of its areas that need a login (`auth::Area`).
+    /// The set of its areas that need a login (`auth::Area`). It is `None` while a new member takes them from its peers.
     pub(crate) guarded: Option<u8>,
     /// The hash of each instance whose heartbeat it could not check, and that heartbeat's age in ms (`registry::unchecked`).
     pub(crate) unchecked: Vec<(u64, u64)>,

@@ -21,6 +21,7 @@ use super::{Content, configurations};
 use crate::api;
 use crate::api::accounts::{MAX_NAME_CHARS, outsiders};
 use crate::auth::access::WRITE_ACCOUNTS;
+use crate::auth::patterns;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::User;
@@ -176,6 +177,7 @@ fn permissions(view: &View) -> Accounts {
                 td.long { (role) }
                 td.long {
                     code { (resource) }
+                    @if !patterns::can_match(resource) { " " span.mark.bad title=(words.resource_rule) { (words.matches_nothing) } }
                     @if let Some((id, _)) = resource.split_once(':').filter(|(id, _)| view.labels.shown(id) != *id) {
                         " " span.mark { (view.labels.shown(id)) }
                     }
@@ -204,7 +206,7 @@ fn permissions(view: &View) -> Accounts {
 fn permission_dialog(view: &View) -> Markup {
     let words = view.words;
     let resource = html! {
-        input name="resource" list="resources" autocomplete="off" required pattern=(resource_rule()) title=(words.resource_rule);
+        input name="resource" list="resources" autocomplete="off" required pattern=(*patterns::RULE) title=(words.resource_rule);
     };
     let action = html! {
         select name="action" { @for action in ACTIONS { option value=(action) { (action_text(words, action)) } } }
@@ -245,23 +247,6 @@ fn resources(view: &View) -> Vec<(String, String)> {
         all.push((format!("{}:{}:config/{}", key.tenant(), key.group(), key.data_id()), name));
     }
     all
-}
-
-/// Returns a regular expression for the patterns that can match a resource. Such a pattern has the form
-/// `NAMESPACE:GROUP:MODULE/NAME`, or a `*` stands for the parts that it lacks. `dev:*:app.yaml` is refused, because it
-/// only matches names that end with `:app.yaml`.
-fn resource_rule() -> String {
-    let part = r"[^:\/\s]*";
-    let modules = ["naming", "config"];
-    let beginnings: Vec<_> =
-        modules.iter().flat_map(|name| (1..=name.len()).filter_map(|end| name.get(..end))).collect();
-    let forms = [
-        format!(r"{part}(:[^\/]+|\*):(naming\/.+|config\/[\p{{Alphabetic}}\p{{N}}_.:*\-]+)"),
-        format!(r"{part}:[^\/]+:({})?\*\S*", beginnings.join("|")),
-        format!(r"({part}:)?{part}\*[^:\s]*"),
-        r"naming\/(switches|\*)".to_owned(),
-    ];
-    forms.join("|")
 }
 
 /// Suggests the roles that users have or groups give, for an input field. The role of the administrators is left out,

@@ -84,13 +84,15 @@ pub(super) fn warnings(view: &View) -> Markup {
     }
 }
 
-/// Draws the tile of the overview, which counts the configurations of all namespaces.
+/// Draws the tile of the overview, which counts the configurations of the namespaces in which the user has a right.
 pub(super) fn tile(view: &View) -> Markup {
     let (own, usage) = (words::of(view), api::configurations::usage(&view.app));
+    let sight = view.sight();
+    let count = if sight.has_all() { usage.current } else { sight.with_configurations().values().sum() };
     html! {
         section.card.tile {
-            h2 { (own.tile) " " small { (fill(own.stored_size, &[&size(usage.bytes as u64)])) } }
-            strong { (number(usage.current)) }
+            h2 { (own.tile) @if sight.has_all() { " " small { (fill(own.stored_size, &[&size(usage.bytes as u64)])) } } }
+            strong { (number(count)) }
             p { a href=(view.href("configurations", &[])) { (own.open_list) } }
         }
     }

@@ -25,8 +25,7 @@ pub(crate) fn refused(call: &Call<'_>, refusal: Reply) -> Result<Step> {
     if let Some(reply) = redirect(call) {
         return Ok(Step::Answer(reply));
     }
-    let mut view = View::of(call, requested_page(call).path);
-    view.user = call.app.auth.user(call);
+    let view = View::for_user(call, requested_page(call).path, call.app.auth.user(call));
     let Some(user) = &view.user else { return Ok(Step::Answer(Reply::page(form(&view)))) };
     if accounts::is_outsider_without_rights(call.app, user) {
         return Ok(Step::Answer(without_role(&view, user)));

@@ -14,7 +14,6 @@ use super::table::{actions_head, table};
 use super::view::{View, in_namespace};
 use super::widgets::{PLUS, Severity, badge, icon, number};
 use super::words::{Words, fill};
-use crate::api;
 use crate::api::namespaces::is_id;
 use crate::auth::access::ADMIN;
 use crate::model::DEFAULT_NAMESPACE;
@@ -45,7 +44,7 @@ fn rows(view: &View) -> Vec<Row> {
         *services += 1;
         *instances += summary.counts.instances;
     }
-    let configured = api::namespaces::with_configurations(&view.app);
+    let configured = view.sight().with_configurations();
     for id in configured.keys() {
         counts.entry(id).or_default();
     }
@@ -57,7 +56,7 @@ fn rows(view: &View) -> Vec<Row> {
     };
     let public = (DEFAULT_NAMESPACE.to_owned(), view.words.public_namespace.to_owned());
     let mut rows = vec![row(DEFAULT_NAMESPACE, Some(public))];
-    for (id, label) in api::namespaces::all(&view.app) {
+    for (id, label) in view.sight().all() {
         rows.push(row(&id, Some((label.name.clone(), label.description.clone().unwrap_or_default()))));
     }
     let mut unlabelled: Vec<&str> = counts.keys().copied().collect();

@@ -16,7 +16,6 @@ use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
 use super::{Content, backups, restart};
-use crate::api;
 use crate::api::incidents::Incident;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
@@ -49,7 +48,7 @@ pub(super) fn draw(view: &View) -> Content {
             (tiles::draw(view, span))
             div.split {
                 (journal::recent(view))
-                @if api::services::count(&view.app).services == 0 { (first_steps::draw(view)) }
+                @if view.summaries().is_empty() { (first_steps::draw(view)) }
                 @else { (attention(view, &[], false)) }
             }
         } @else {

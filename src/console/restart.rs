@@ -103,7 +103,7 @@ fn short_duration(words: &Words, ms: u64) -> String {
 pub(super) fn sentence(view: &View) -> String {
     let (words, restart) = (view.words, &view.console().restart);
     match outcome(view) {
-        Outcome::Complete => {
+        Outcome::Complete if view.sight().has_all() => {
             let took = short_duration(words, restart.report.time_ms);
             fill(words.brought_back, &[&number(restart.restored.instances), &took])
         }
@@ -116,12 +116,22 @@ pub(super) fn sentence(view: &View) -> String {
 pub(super) fn notice(view: &View) -> String {
     let (words, restart) = (view.words, &view.console().restart);
     match outcome(view) {
-        Outcome::Complete => fill(words.back_with_all, &[&number(restart.restored.instances)]),
+        Outcome::Complete if view.sight().has_all() => {
+            fill(words.back_with_all, &[&number(restart.restored.instances)])
+        }
         other => other.headline(words, &downtime(words, restart)),
     }
 }
 
 pub(super) fn draw(view: &View) -> Content {
+    // The rest of the page counts the data of all namespaces.
+    if !view.sight().has_all() {
+        let headline = outcome(view).headline(view.words, &downtime(view.words, &view.console().restart));
+        return Content::new(
+            view.words.restart,
+            html! { section.card.hero { h1 { (headline) } } (backups::draw(view)) },
+        );
+    }
     let main = html! {
         (headline_card(view))
         div.halves { (since_restart(view)) (try_it(view)) }

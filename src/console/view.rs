@@ -8,6 +8,7 @@ use hyper::header::{ACCEPT_LANGUAGE, HeaderMap};
 
 use super::words::{CHINESE, ENGLISH, Words};
 use crate::api;
+use crate::api::namespaces::Sight;
 use crate::api::records::Console;
 use crate::api::records::summary::ServiceSummary;
 use crate::api::survey::Survey;
@@ -49,18 +50,21 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn of(call: &Call<'_>, page: &'static str) -> Self {
+        Self::for_user(call, page, call.user().cloned())
+    }
+
+    pub(super) fn for_user(call: &Call<'_>, page: &'static str, user: Option<Arc<str>>) -> Self {
         let theme = match cookie(call.headers, "nacre-theme") {
             Some("light") => Some("light"),
             Some("dark") => Some("dark"),
             _ => None,
         };
-        let user = call.user().cloned();
         Self {
             app: call.app.clone(),
             words: language(call.headers),
             page,
             namespace: call.namespace().to_owned(),
-            labels: api::namespaces::labels(call.app),
+            labels: Sight::of_visitor(call.app, user.clone()).labels(),
             theme,
             user,
             host: host(call),
@@ -73,6 +77,11 @@ impl View {
     /// Returns what people call the namespace that is shown.
     pub(super) fn namespace_name(&self) -> String {
         self.labels.shown(&self.namespace)
+    }
+
+    /// Returns what the user may know about the namespaces.
+    pub(super) fn sight(&self) -> Sight<'_> {
+        Sight::of_visitor(&self.app, self.user.clone())
     }
 
     pub(super) fn console(&self) -> &Console {
@@ -124,16 +133,16 @@ impl View {
         in_namespace(&key.namespace, page, &params)
     }
 
-    /// Returns the ids and names of the namespaces that the user can choose. These are the current namespace, all
-    /// namespaces that have a name, and all with services or configurations that the user may look into. A namespace
+    /// Returns the ids and names of the namespaces that the user can choose. These are the current namespace, those
+    /// with a name in which the user has a right, and all with services or configurations that the user may look into. A namespace
     /// without a name is shown with its id.
     pub(super) fn namespaces(&self) -> Vec<(String, String)> {
         let mut all = vec![(DEFAULT_NAMESPACE.to_owned(), DEFAULT_NAMESPACE.to_owned())];
-        let labels = api::namespaces::all(&self.app);
+        let labels = self.sight().all();
         all.extend(labels.iter().map(|(id, _)| (id.to_string(), self.labels.shown(id))));
         let used = api::services::namespaces(&self.app, None);
         let mut unlabelled: Vec<&str> = used.iter().map(|namespace| &**namespace.name()).collect();
-        let configured = api::namespaces::with_configurations(&self.app);
+        let configured = self.sight().with_configurations();
         unlabelled.extend(configured.keys().map(|id| &**id));
         unlabelled.retain(|id| self.may_look_into(id));
         unlabelled.push(&self.namespace);
@@ -171,9 +180,16 @@ impl View {
         self.may(WRITE)
     }
 
-    /// Returns all services of all namespaces with the numbers of their instances.
+    /// Returns the services of the namespaces in which the user has a right, with the numbers of their instances.
     pub(super) fn summaries(&self) -> Arc<[ServiceSummary]> {
-        self.console().summaries.latest(&self.app).services.clone()
+        let (all, sight) = (self.console().summaries.latest(&self.app).services.clone(), self.sight());
+        if sight.has_all() {
+            return all;
+        }
+        let namespaces = all.chunk_by(|one, next| next.is_in(&one.service.key().namespace));
+        let is_seen =
+            |part: &&[ServiceSummary]| part.first().is_some_and(|one| sight.has(&one.service.key().namespace));
+        namespaces.filter(is_seen).flatten().cloned().collect()
     }
 }
 

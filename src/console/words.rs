@@ -45,6 +45,7 @@ words! {
     auth_off: "Authentication is off." / "未开启鉴权。";
     clients_open: "Authentication is off for applications." / "未对应用开启鉴权。";
     clients_open_effect: "They can read, change and delete instances and configurations, and so can anyone who reaches this port." / "应用以及任何能访问此端口的人无需登录即可读取、修改和删除实例与配置。";
+    undecided_effect: "Only this machine and the networks in nacre.auth.anonymous-from can use the server." / "只有本机和 nacre.auth.anonymous-from 中的网络可以使用此服务器。";
     auth_off_effect: "Anyone who can reach this port can read, change and delete all instances, services, configurations and namespaces, and change this server's settings." / "任何能访问此端口的人都可以读取、修改和删除所有实例、服务、配置和命名空间，并修改此服务器的设置。";
     configuration_count: "Configurations" / "配置数";
     configurations: "Configurations" / "配置列表";
@@ -297,6 +298,7 @@ words! {
     check_mysql_error: "MySQL answered with error {}." / "MySQL 返回错误 {}。";
     check_read_only: "The MySQL server is read-only." / "MySQL 服务器为只读。";
     check_no_resources: "Not checked: the checking server lacks file descriptors, ports or memory." / "未检查：检查节点的文件描述符、端口或内存不足。";
+    check_not_bound: "Not checked: this address is newer than the MySQL password. Enter the password again in the settings." / "未检查：此地址是在设置 MySQL 密码之后添加的。请在设置中重新输入密码。";
     check_not_allowed: "Not checked: nacre.health.allow-networks doesn't allow this address." / "未检查：nacre.health.allow-networks 不允许此地址。";
 
     // One service
@@ -427,6 +429,7 @@ words! {
     new_permission: "Add a permission" / "添加权限";
     resource: "Namespace or pattern" / "命名空间或资源";
     resource_hint: "Choose a namespace or a configuration from the list, or write a pattern in which * stands for any text: dev:ORDERS:config/pay*" / "从列表选择命名空间或配置，或输入资源，* 代表任意文本，例如 dev:ORDERS:config/pay*";
+    matches_nothing: "Matches nothing" / "不匹配任何内容";
     resource_rule: "This pattern matches nothing. Write NAMESPACE:*:*, NAMESPACE:GROUP:config/DATAID or NAMESPACE:GROUP:naming/SERVICE." / "此资源不会匹配任何内容。请输入 命名空间:*:*、命名空间:分组:config/DataID 或 命名空间:分组:naming/服务。";
     everything_in: "{}: services and configurations" / "{}：服务和配置";
     configurations_in: "{}: all configurations" / "{}：全部配置";

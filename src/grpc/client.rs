@@ -66,6 +66,10 @@ pub(crate) struct Client {
     is_asked: AtomicBool,
     /// Whether the client has sent anything since the last roll call, see `api::kit::recovery`.
     pub(super) is_heard: AtomicBool,
+    /// Whether the node has refused the client's machine on this connection.
+    was_refused: AtomicBool,
+    /// Whether it has served that machine on this connection.
+    was_served: AtomicBool,
     /// Passes requests of this node to the stream that sends them. `None` if the client has no open stream.
     requests: Mutex<Option<mpsc::Sender<Payload>>>,
     next_request: AtomicU64,
@@ -90,6 +94,8 @@ impl Client {
             heard_ms: AtomicU64::new(now_ms),
             is_asked: AtomicBool::new(false),
             is_heard: AtomicBool::new(false),
+            was_refused: AtomicBool::new(false),
+            was_served: AtomicBool::new(false),
             requests: Mutex::default(),
             next_request: AtomicU64::new(1),
         }
@@ -137,6 +143,16 @@ impl Client {
     /// Returns the latest caller that has shown a login on this connection.
     pub(super) fn caller(&self) -> Option<Admitted> {
         self.caller.lock().clone()
+    }
+
+    /// Records whether the node serves the client's machine, for a request or a push.
+    pub(super) fn note_verdict(&self, is_served: bool) {
+        if is_served { &self.was_served } else { &self.was_refused }.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the connection has got the opposite of this verdict.
+    pub(super) fn had_other_verdict(&self, is_served: bool) -> bool {
+        if is_served { &self.was_refused } else { &self.was_served }.load(Ordering::Relaxed)
     }
 
     /// Records that a message of the client has arrived at `now_ms`.

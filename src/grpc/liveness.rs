@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::Grpc;
 use super::client::Client;
 use super::payload::Payload;
+use crate::api::admit::callers;
 use crate::model::fault::Fault;
 use crate::model::return_time::{self, MAX_SILENCE_MS, Rhythm};
 use crate::wire::grpc::server_request;
@@ -40,6 +41,7 @@ impl Grpc {
                 self.close_silent_connections(now_ms, reading_since_ms);
                 self.close_anonymous_subscribers();
                 self.close_refused_clients();
+                self.follow_decision();
                 self.repeat_changes(now_ms);
                 referral = self.refer_clients(referral, now_ms);
             }
@@ -91,6 +93,16 @@ impl Grpc {
         for connection in self.instances.take_refused() {
             let Some(client) = self.clients.lock().get(&connection).cloned() else { continue };
             if !client.outbox.client().is_some_and(|info| return_time::retries(&info.agent)) {
+                client.conn.close();
+            }
+        }
+    }
+
+    /// Closes the connections of the machines that a reload has let in or locked out. Only on a new connection do all
+    /// libraries repeat their registrations and subscriptions.
+    fn follow_decision(&self) {
+        for client in self.all_clients() {
+            if client.had_other_verdict(callers::is_served(&self.app, client.conn.origin().caller())) {
                 client.conn.close();
             }
         }

@@ -13,7 +13,7 @@ use super::frames::Message;
 use super::payload::Payload;
 use super::watches::{WATCH_CONFIGURATIONS, WATCH_SERVICES};
 use crate::api;
-use crate::api::admit::{self, Admitted, Credentials, Denial, Need};
+use crate::api::admit::{self, Admitted, Credentials, Denial, Need, callers};
 use crate::auth::Area;
 use crate::auth::access::{Access, LOGGED_IN, Names, READ, READ_GROUP, Target, WRITE};
 use crate::error::{self, Error};
@@ -223,6 +223,11 @@ impl Grpc {
         begun: Instant,
     ) -> Result<Message, Refusal> {
         let (kind, request) = (payload.kind(), &head.request);
+        // The connection of a refused machine is accepted, because an application only shows why a request has failed.
+        let caller = client.conn.origin().caller();
+        let verdict = callers::check(&self.app, caller);
+        client.note_verdict(verdict.is_ok());
+        verdict?;
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let is_watch = matches!(kind, WATCH_SERVICES | WATCH_CONFIGURATIONS);
         let is_agreed = is_watch
@@ -235,7 +240,7 @@ impl Grpc {
         if let Err(denial) = &decision {
             Box::pin(self.note_denial(client, payload, head, denial)).await;
         }
-        let admitted = decision?.at(client.conn.peer().ip());
+        let admitted = decision?.at(client.conn.peer().ip()).sent_by(caller);
         client.note_caller(&admitted);
         let admitted = admitted.since(begun);
         let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;

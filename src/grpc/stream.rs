@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::rt::Executor;
 use hyper::{Request, Response, StatusCode};
 use tokio::sync::mpsc;
@@ -22,6 +22,7 @@ use super::calls::Calls;
 use super::client::{Client, Introduction};
 use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
+use crate::api::admit::callers;
 use crate::model::DEFAULT_APP;
 use crate::model::return_time::return_ms;
 use crate::net::proxy::FORWARDED_FOR;
@@ -45,10 +46,8 @@ pub(super) enum Method {
 /// Returns the method that a call names, and its body. The headers are dropped, because they keep the buffers of the
 /// connection from being used again.
 pub(super) fn begin(request: Request<Incoming>, client: &Client, calls: &Calls) -> (Option<Method>, Incoming) {
-    client
-        .conn
-        .origin()
-        .note_request(|| request.headers().get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes));
+    let lines = || request.headers().get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes);
+    client.conn.origin().note_request(request.headers().keys().map(HeaderName::as_str), lines);
     // gRPC reports its errors with the status 200, which any other client would take for a success.
     let method = match request.uri().path() {
         _ if request.method() != hyper::Method::POST => Some(Method::Other(StatusCode::BAD_REQUEST)),
@@ -183,6 +182,11 @@ impl Stream for Outgoing {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if let Poll::Ready(request) = self.requests.poll_recv(cx) {
             return Poll::Ready(request.map(Message::from));
+        }
+        if !callers::is_served(&self.grpc.app, self.client.conn.origin().caller()) {
+            // Such a connection is closed before it is served again, so nothing has to wake this stream.
+            self.client.note_verdict(false);
+            return Poll::Pending;
         }
         if let Poll::Ready(change) = self.grpc.poll_change(&self.client, cx) {
             return Poll::Ready(Some(change));

@@ -75,7 +75,7 @@ fn limit(switches: &Switches, sent: &Uri) -> Result<(), Reply> {
 /// Whether this request comes from another member of the cluster. Members get an answer whatever the status of this
 /// node is (`spec/distro.md` 11). The `User-Agent` must be that of a member, except on the paths below
 /// [`MEMBER_PATHS`].
-fn is_from_member(app: &App, head: &Parts, route: Option<&Route>, ip: IpAddr) -> bool {
+pub(super) fn is_from_member(app: &App, head: &Parts, route: Option<&Route>, ip: IpAddr) -> bool {
     let is_member_route = || route.is_some_and(|route| route.path.starts_with(MEMBER_PATHS));
     let claims = || is_member_route() || agent_text(&head.headers).starts_with(MEMBER_AGENT);
     app.is_member() && claims() && app.auth.is_peer(app, &head.headers, ip)

@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use hyper::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
     ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD,
-    AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, REFERER, USER_AGENT, VARY,
+    AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN, USER_AGENT, VARY,
 };
 use hyper::http::uri::Authority;
 use hyper::{Method, Response};
@@ -80,17 +80,28 @@ fn names_browser(headers: &HeaderMap) -> bool {
     headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(BROWSER))
 }
 
-/// Whether a browser uses this node under a name that matches none of the patterns `allowed`. The owner of a website can
-/// let its name lead to this node (DNS rebinding), and its pages then count as this node's own. Nobody can do that with an
-/// IP address or with `localhost`.
-pub(super) fn is_under_foreign_name(allowed: &[String], headers: &HeaderMap) -> bool {
+/// Whether a browser has sent the request. Over plain HTTP, the `GET` of a page can hide every sign but `Accept-Language`.
+/// The function `fetch` of Node.js sends that header too, together with `Sec-Fetch-Mode`. A page can't set the latter, and a
+/// browser never sends it without `Sec-Fetch-Site`.
+#[inline]
+pub(super) fn is_of_browser(headers: &HeaderMap) -> bool {
+    headers.iter().any(|(name, value)| match name.as_str() {
+        "origin" | "referer" | "nacre-console" | "sec-fetch-site" => true,
+        "user-agent" => value.as_bytes().starts_with(BROWSER),
+        "accept-language" => !headers.contains_key("sec-fetch-mode"),
+        _ => false,
+    })
+}
+
+/// Whether a request names a host that matches none of the patterns `allowed`. The owner of a website can let its name lead
+/// to this node (DNS rebinding), and its pages then count as this node's own. Nobody can do that with an IP address.
+pub(super) fn names_foreign_host(allowed: &[String], headers: &HeaderMap) -> bool {
     let is_allowed = |host: Authority| {
         let name = host.host().trim_end_matches('.').to_ascii_lowercase();
         let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-        is_address || name == "localhost" || allowed.iter().any(|pattern| matches(pattern, &name))
+        is_address || allowed.iter().any(|pattern| matches(pattern, &name))
     };
-    let is_browser = names_browser(headers) || [ORIGIN, REFERER, CONSOLE].iter().any(|name| headers.contains_key(name));
-    is_browser && !hosts(headers).all(|host| Authority::try_from(host).is_ok_and(is_allowed))
+    !hosts(headers).all(|host| Authority::try_from(host).is_ok_and(is_allowed))
 }
 
 /// Whether a request has a header that only a script can set. Before a script of another website may send such a

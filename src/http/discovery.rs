@@ -46,6 +46,15 @@ pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
     Ok(Step::Blocking(Box::new(move || Step::json(print(&app, &scope)?))))
 }
 
+/// Adds the namespace in the path of a request to its parameters, from which the check of the rights reads it.
+pub(super) fn name_namespace(call: &mut Call<'_>) {
+    if let Path::Inside(path) = path::resolve(call.path, &call.app.context)
+        && let Some(Scope { namespace: Some(namespace), .. }) = Scope::parse(&path)
+    {
+        call.params.pairs.push(("namespaceId".into(), namespace.into()));
+    }
+}
+
 impl Scope {
     /// Parses the path of a request. Returns `None` if the path is unknown.
     fn parse(path: &str) -> Option<Self> {

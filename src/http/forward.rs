@@ -11,8 +11,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::Method;
 use hyper::header::{
-    CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, EXPECT, HeaderMap, HeaderName, HeaderValue, ORIGIN,
-    PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE,
+    CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, EXPECT, FORWARDED, HeaderMap, HeaderName, HeaderValue,
+    ORIGIN, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE,
 };
 
 use super::call::{CLIENT_AGENT, Call, RequestedService};
@@ -69,7 +69,7 @@ const FEW_PARAMS: usize = 32;
 /// the body. `Origin` is left out because this node has already checked it, and what says where the client is, because
 /// the owner may trust this node like a proxy. The last three may only come from a nacre node, which adds them to the requests that it
 /// forwards.
-const NOT_OF_REQUEST: [HeaderName; 18] = [
+const NOT_OF_REQUEST: [HeaderName; 20] = [
     CONNECTION,
     HeaderName::from_static("keep-alive"),
     HeaderName::from_static("proxy-connection"),
@@ -83,6 +83,8 @@ const NOT_OF_REQUEST: [HeaderName; 18] = [
     ORIGIN,
     CONTENT_LENGTH,
     proxied::FORWARDED_FOR,
+    FORWARDED,
+    HeaderName::from_static("x-real-ip"),
     proxied::MARK,
     super::auth::peer::UNCERTIFIED,
     CLIENT_AGENT,

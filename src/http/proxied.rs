@@ -14,7 +14,8 @@ pub(super) const MARK: HeaderName = HeaderName::from_static("nacre-proxied");
 /// Lets `conn` find the client of a request that has just arrived.
 #[inline]
 pub(super) fn note(conn: &Conn, headers: &mut HeaderMap) {
-    conn.origin().note_request(|| headers.get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes));
+    let lines = || headers.get_all(FORWARDED_FOR).into_iter().map(HeaderValue::as_bytes);
+    conn.origin().note_request(headers.keys().map(HeaderName::as_str), lines);
     if conn.origin().named().is_some() {
         headers.insert(MARK, HeaderValue::from_static("true"));
     }

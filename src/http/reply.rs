@@ -374,6 +374,12 @@ impl Reply {
         Self::framework_error(StatusCode::FORBIDDEN, message, path)
     }
 
+    /// Refuses a machine that may not call this node at all. The header tells the commands that no login would help.
+    pub(crate) fn to_refused_caller(message: &str, path: &str) -> Self {
+        let header = (HeaderName::from_static("nacre-refused"), HeaderValue::from_static("machine"));
+        Self::forbidden(message, path).with_header(header)
+    }
+
     /// Refuses a request of a member whose format level is too low. If that member has forwarded it for a client, the
     /// status is 404, because the member then handles the request itself, and would pass any other refusal on.
     pub(crate) fn to_outdated_member(path: &str) -> Self {

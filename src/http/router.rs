@@ -33,7 +33,7 @@ use super::path::{self, Path};
 use super::reply::{Failure, Reply};
 use super::routes::{self, Route, left_out};
 use super::sources::Sources;
-use super::{auth, availability, cors, discovery, forward, like_2};
+use super::{auth, availability, callers, cors, discovery, forward, like_2};
 use crate::api::SLOW_ANSWERS_WAITING;
 use crate::api::admit::{Admitted, FORBIDDEN};
 use crate::api::answered::Counter;
@@ -112,7 +112,7 @@ impl Router {
             Box::pin(host.look_up()).await;
         }
         let switches = self.app.switches();
-        let (index, found) = self.find(&head, ip, &switches);
+        let (index, found) = self.find(&head, &conn, &switches);
         if self.shows_network(index, &head) {
             self.app.note_request(&conn);
         }
@@ -144,7 +144,7 @@ impl Router {
 
     /// Finds the route of a request. If the request can be refused without reading its body, returns the refusal
     /// instead. In both cases, also returns the index of the counters for this request in the metrics.
-    fn find(&self, head: &Parts, ip: IpAddr, switches: &Switches) -> (usize, Result<&'static Route, Reply>) {
+    fn find(&self, head: &Parts, conn: &Conn, switches: &Switches) -> (usize, Result<&'static Route, Reply>) {
         let (method, sent) = (&head.method, head.uri.path());
         let unmatched = || self.app.traffic.unmatched(method);
         let preflight = cors::preflight(&self.app.live.origins(), method, &head.headers);
@@ -175,6 +175,10 @@ impl Router {
         let found = routes.and_then(|routes| routes.iter().find(|(_, route)| fits(route)));
         let index = found.map_or_else(unmatched, |(index, _)| *index);
         let route = found.map(|(_, route)| *route);
+        if let Some(reply) = route.and_then(|route| callers::refuse(&self.app, route, head, conn)) {
+            return (index, Err(reply));
+        }
+        let ip = conn.peer().ip();
         if availability::matters_for(&path)
             && let Err(reply) = availability::check(&self.app, switches, head, route, ip)
         {
@@ -198,9 +202,6 @@ impl Router {
     /// request isn't refused.
     fn admit_without_body(&self, route: &Route, head: &Parts, ip: IpAddr) -> Option<Reply> {
         let (app, sent) = (&self.app, head.uri.path());
-        if app.live.hosts().is_some_and(|allowed| cors::is_under_foreign_name(&allowed, &head.headers)) {
-            return Some(Reply::forbidden("browsers may only use the host names in nacre.http.allowed-hosts", sent));
-        }
         if route.changes(&head.method) && cors::is_foreign(&app.live, &head.method, &head.headers) {
             return Some(Reply::foreign_page(sent));
         }
@@ -265,6 +266,9 @@ impl Router {
         }
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), None);
         let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
+        if route.is_for_monitors && route.path == discovery::ROOT {
+            discovery::name_namespace(&mut call);
+        }
         let is_agreed = route.is_agreed && app.has_group();
         let is_exempt = is_agreed && route.is_ephemeral.is_some_and(|test| test(&call));
         let decision = match auth::admit(&call, route.access) {

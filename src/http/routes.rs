@@ -77,6 +77,8 @@ pub struct Route {
     pub(super) is_metrics: bool,
     /// Whether monitors send the requests, as health probes or scrapes.
     pub(super) is_for_monitors: bool,
+    /// Whether the route is a liveness or readiness probe, which every machine may ask.
+    pub(crate) is_probe: bool,
     /// Whether a member catches up before it admits a request, because the request is about agreed data.
     pub(super) is_agreed: bool,
     /// Says which requests of such a route are not about agreed data after all.
@@ -138,6 +140,7 @@ impl Route {
             is_long_poll: false,
             is_metrics: false,
             is_for_monitors: false,
+            is_probe: false,
             is_agreed: false,
             is_ephemeral: None,
             is_always_answered: false,
@@ -222,6 +225,7 @@ pub(crate) fn table() -> Vec<Route> {
         let is_below = |paths: &str| paths.split_whitespace().any(|path| is_at_or_below(&route.path, path));
         route.is_agreed |= is_below(AGREED) && !is_below(NOT_AGREED);
         route.is_for_monitors = is_below(FOR_MONITORS);
+        route.is_probe = PROBES.iter().any(|end| route.path.ends_with(end));
     }
     routes.extend(console_api(&routes));
     for (path, alias) in ALIASES {
@@ -244,6 +248,8 @@ pub(crate) fn traffic(routes: &'static [Route]) -> Traffic {
 const FOR_MONITORS: &str = "/actuator /prometheus /v1/console/health /v2/console/health /v3/console/health \
     /v1/console/server/state /v3/admin/core/state /v3/admin/core/ops/readiness /v1/cs/health /v1/ns/health/server \
     /v1/ns/operator/metrics /v2/ns/operator/metrics /v2/ns/ops/metrics /v3/admin/ns/ops/metrics /v1/status";
+/// The paths of the probes end like this.
+const PROBES: [&str; 4] = ["/liveness", "/readiness", "/actuator/health", "/cluster/settled"];
 /// All routes at and below these paths are about agreed data, except for those in [`NOT_AGREED`]. Instances are missing
 /// here, because their lists and beats never wait. A route of the console API follows its twin.
 const AGREED: &str = "/v1/cs /v2/cs /v3/client/cs /v3/admin/cs /login /v1/auth /v3/auth /v1/console/namespaces \

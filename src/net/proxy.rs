@@ -1,9 +1,11 @@
 //! Finds out the address of a client, which may be behind a proxy.
 //!
 //! From a trusted proxy, it is the address in a PROXY header, else the last untrusted one in `X-Forwarded-For`, else the
-//! one that a gRPC client reports. From anybody else, it is the address of the connection.
+//! one that a gRPC client reports. From anybody else, it is the address of the connection. The [`Caller`], which decides
+//! about access, believes less.
 
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -20,6 +22,45 @@ mod tests;
 
 /// The name of the HTTP header to which each proxy adds the address that it has got the request from.
 pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
+
+/// The names of the headers by which proxies mark the requests of other machines.
+pub(crate) const MARKS: [&str; 3] = [FORWARDED_FOR, "forwarded", "x-real-ip"];
+/// Istio delivers the connections of other machines from these addresses.
+const SIDECAR: [IpAddr; 2] =
+    [IpAddr::V4(Ipv4Addr::new(127, 0, 0, 6)), IpAddr::V6(Ipv6Addr::new(0, 0, 0, 0, 0, 0, 0, 6))];
+
+/// The machine that has sent a request, as far as that is proven.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Caller {
+    /// This machine.
+    Local,
+    /// The machine with this address. It may still be this one, see [`is_own_address`].
+    At(IpAddr),
+    /// An unknown machine behind the proxy at this address.
+    Behind(IpAddr),
+}
+
+impl Caller {
+    pub(crate) fn address(self) -> Option<IpAddr> {
+        if let Self::At(ip) = self { Some(ip) } else { None }
+    }
+}
+
+impl fmt::Display for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Local => f.write_str("this machine"),
+            Self::At(ip) => ip.fmt(f),
+            Self::Behind(proxy) => write!(f, "a caller behind the proxy {proxy}"),
+        }
+    }
+}
+
+/// Whether a connection from `ip` comes from this machine, which has these `interfaces`.
+pub(crate) fn is_own_address(ip: IpAddr, interfaces: impl FnOnce() -> Arc<[IpAddr]>) -> bool {
+    let ip = ip.to_canonical();
+    !SIDECAR.contains(&ip) && (ip.is_loopback() || interfaces().contains(&ip))
+}
 
 /// The proxies that a node trusts.
 #[derive(Debug, Default)]
@@ -49,8 +90,8 @@ pub(crate) struct Origin {
     proxies: Arc<Proxies>,
     /// `None` unless `socket` is a trusted proxy.
     trust: Option<Box<Trust>>,
-    /// Whether a request has arrived. A proxy gives itself away with its first one.
-    has_request: AtomicBool,
+    /// Whether the latest request has one of the [`MARKS`].
+    is_marked: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -64,15 +105,22 @@ struct Trust {
 struct Claims {
     header: Option<SocketAddr>,
     /// This is that of the latest request, because a proxy may send the requests of many clients over one connection.
-    forwarded: Option<IpAddr>,
+    forwarded: Option<Forwarded>,
     reported: Option<IpAddr>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Forwarded {
+    client: IpAddr,
+    /// The last of the listed proxies on the way back to the client that has no loopback address.
+    proxy: Option<IpAddr>,
 }
 
 impl Origin {
     pub(crate) fn new(socket: SocketAddr, proxies: &Arc<Proxies>) -> Self {
         let networks = Arc::clone(&proxies.networks.read());
         let trust = is_within(&networks, socket.ip()).then(|| Box::new(Trust { networks, claims: Mutex::default() }));
-        Self { socket, is_remote: false, proxies: Arc::clone(proxies), trust, has_request: AtomicBool::new(false) }
+        Self { socket, is_remote: false, proxies: Arc::clone(proxies), trust, is_marked: AtomicBool::new(false) }
     }
 
     /// Finds out whether `stream` comes from another machine. A program that connects to its own machine does so from
@@ -94,7 +142,7 @@ impl Origin {
     pub(super) fn handed_over(&self) -> Self {
         let copy = |trust: &Trust| Trust { networks: trust.networks.clone(), claims: Mutex::new(*trust.claims.lock()) };
         let (trust, proxies) = (self.trust.as_deref().map(copy).map(Box::new), Arc::clone(&self.proxies));
-        Self { socket: self.socket, is_remote: self.is_remote, proxies, trust, has_request: AtomicBool::new(false) }
+        Self { socket: self.socket, is_remote: self.is_remote, proxies, trust, is_marked: AtomicBool::new(false) }
     }
 
     /// Returns the address of the client.
@@ -107,19 +155,41 @@ impl Origin {
     #[inline]
     pub(crate) fn named(&self) -> Option<SocketAddr> {
         let Claims { header, forwarded, reported } = *self.trust.as_ref()?.claims.lock();
-        header.or_else(|| Some(SocketAddr::new(forwarded.or(reported)?, self.socket.port())))
+        header.or_else(|| Some(SocketAddr::new(forwarded.map(|named| named.client).or(reported)?, self.socket.port())))
     }
 
-    /// Records that a request has arrived. `lines` returns the values of its headers [`FORWARDED_FOR`].
+    /// Returns the machine that has sent the latest request. What a gRPC client reports for itself doesn't count, and a
+    /// proxy that names a loopback address means its own machine.
     #[inline]
-    pub(crate) fn note_request<'a, L: DoubleEndedIterator<Item = &'a [u8]>>(&self, lines: impl FnOnce() -> L) {
+    pub(crate) fn caller(&self) -> Caller {
+        let socket = self.socket.ip().to_canonical();
+        let direct = if self.is_remote || SIDECAR.contains(&socket) { Caller::At(socket) } else { Caller::Local };
+        let claims = self.trust.as_ref().map(|trust| *trust.claims.lock()).unwrap_or_default();
+        let of_header = claims.header.map(|client| Forwarded { client: client.ip().to_canonical(), proxy: None });
+        match of_header.or(claims.forwarded) {
+            Some(Forwarded { client, proxy }) if client.is_loopback() && !SIDECAR.contains(&client) => {
+                proxy.map_or(direct, Caller::At)
+            }
+            Some(Forwarded { client, .. }) => Caller::At(client),
+            None if self.is_marked.load(Ordering::Relaxed) => Caller::Behind(socket),
+            None => direct,
+        }
+    }
+
+    /// Records that a request has arrived, which has headers of these `names`. `lines` returns the values of its headers
+    /// [`FORWARDED_FOR`].
+    #[inline]
+    pub(crate) fn note_request<'a, L: DoubleEndedIterator<Item = &'a [u8]>>(
+        &self,
+        mut names: impl Iterator<Item = &'a str>,
+        lines: impl FnOnce() -> L,
+    ) {
+        let is_marked = names.any(|name| MARKS.contains(&name));
+        self.is_marked.store(is_marked, Ordering::Relaxed);
         if let Some(trust) = &self.trust {
             trust.claims.lock().forwarded = last_untrusted(&trust.networks, lines());
-        } else if !self.has_request.load(Ordering::Relaxed) {
-            self.has_request.store(true, Ordering::Relaxed);
-            if lines().next().is_some() {
-                self.warn("it sends X-Forwarded-For");
-            }
+        } else if is_marked && lines().next().is_some() {
+            self.warn("it sends X-Forwarded-For");
         }
     }
 
@@ -181,16 +251,18 @@ async fn read_header(stream: &mut TcpStream) -> io::Result<Option<SocketAddr>> {
 
 /// Follows the addresses from the last one, which the nearest proxy has added, up to the first that is no trusted proxy.
 /// What stands before that, or before a text that is no address, may be invented.
-fn last_untrusted<'a>(trusted: &[IpNet], lines: impl DoubleEndedIterator<Item = &'a [u8]>) -> Option<IpAddr> {
-    let mut client = None;
+fn last_untrusted<'a>(trusted: &[IpNet], lines: impl DoubleEndedIterator<Item = &'a [u8]>) -> Option<Forwarded> {
+    let mut named: Option<Forwarded> = None;
     for entry in lines.rev().flat_map(|line| line.rsplit(|byte| *byte == b',')) {
         let text = str::from_utf8(entry.trim_ascii()).unwrap_or_default();
         let with_port = || text.parse().ok().map(|address: SocketAddr| address.ip().to_canonical());
         let Some(ip) = ip_of(text).or_else(with_port) else { break };
-        client = Some(ip);
+        let proxy =
+            named.and_then(|before| if before.client.is_loopback() { before.proxy } else { Some(before.client) });
+        named = Some(Forwarded { client: ip, proxy });
         if !is_within(trusted, ip) {
             break;
         }
     }
-    client
+    named
 }

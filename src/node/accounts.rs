@@ -12,7 +12,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::{new_password, token_keys};
 use crate::api::App;
+use crate::api::accounts::lapse;
 use crate::api::accounts::outsiders::Servers;
+use crate::api::admit::callers;
 use crate::auth::{Area, Auth, Options, password};
 use crate::error::{Error, Result, with_remedy};
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
@@ -37,9 +39,26 @@ const TURN_CHECKS: usize = 4;
 pub(super) fn auth(config: &Config) -> Result<Auth> {
     let auth = Auth::new(options(config)?, &areas(config))?;
     token_keys::restore(config, &auth);
-    // A member serves logins before it can change a password.
-    auth.bars_default_password.store(replacement(config).is_some(), Ordering::Release);
+    bar_public_password(config, &auth);
     Ok(auth)
+}
+
+/// Lets new settings take effect. `options` must be those of `config`.
+pub(super) fn apply(config: &Config, options: Options, app: &App) -> Result<()> {
+    bar_public_password(config, &app.auth);
+    app.auth.replace(options, &areas(config))?;
+    token_keys::follow_settings(config, &app.auth);
+    lapse::follow(app, config);
+    callers::follow(app, config);
+    app.push.review();
+    Ok(())
+}
+
+/// A member may get the public password from its peers after its start, and serves logins before it can replace it.
+fn bar_public_password(config: &Config, auth: &Auth) {
+    let given = config.auth.admin_password.as_ref().map(|Secret(text)| text.as_str());
+    let is_allowed = given.map_or(config.auth.allows_public, |given| given == DEFAULT_PASSWORD);
+    auth.bars_default_password.store(config.has_logins() && !is_allowed, Ordering::Release);
 }
 
 /// Prepares the directory and the identity provider that the settings name.
@@ -48,7 +67,7 @@ pub(super) fn servers(config: &Config) -> Result<Servers> {
 }
 
 /// Returns the areas that need logins even if clients don't.
-pub(super) fn areas(config: &Config) -> Vec<Area> {
+fn areas(config: &Config) -> Vec<Area> {
     let guards = &config.guards;
     [guards.console.then_some(Area::Console), guards.admin.then_some(Area::Admin)].into_iter().flatten().collect()
 }
@@ -59,7 +78,7 @@ pub(super) fn warn_if_unused(app: &App) {
     if users > 0 && !app.auth.has_logins() {
         tracing::warn!(
             users,
-            "this node has users, but logins are off, so everybody may change the registry and all configurations; \
+            "this node has users, but logins are off, so every caller may change the registry and all configurations; \
              start it with --auth or set nacos.core.auth.enabled=true"
         );
     }
@@ -132,7 +151,6 @@ fn due_replacement<'c>(config: &'c Config, app: &App) -> Option<&'c str> {
 /// [`Error::Setup`] when the administrator can't be stored or the generated password can't be shown.
 pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
     if !config.has_logins() {
-        app.auth.bars_default_password.store(false, Ordering::Release);
         return Ok(());
     }
     let given = config.auth.admin_password.as_ref().map(|Secret(text)| text.as_str());
@@ -164,7 +182,6 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
         changed.map_err(|error| Error::Setup(format!("the password of {ADMIN_USER} can't be replaced: {error}")))?;
         tracing::warn!("the user {ADMIN_USER} had the password nacos, and now has that of nacre.auth.admin.password");
     }
-    app.auth.bars_default_password.store(false, Ordering::Release);
     warn_about_weak_password(given, settings.user(ADMIN_USER).map(|user| user.password_hash));
     Ok(())
 }

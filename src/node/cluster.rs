@@ -119,17 +119,6 @@ pub(super) fn prepare(
     if config.standalone {
         return Ok(None);
     }
-    if config.has_logins() && config.auth.token_key.is_none() && config.auth.identity.is_none() {
-        let key = settings::TOKEN_KEY;
-        tracing::warn!(
-            "each node has generated its own token key, so a login is valid on one node only; set {key} to share a key"
-        );
-    }
-    if config.has_logins() && config.auth.identity.is_none() {
-        tracing::warn!(
-            "members recognize each other by their addresses only; set the server identity to protect their calls"
-        );
-    }
     let peers = Peers::new(PeerOptions {
         context: config.context_path.clone(),
         members: shared.members.clone(),

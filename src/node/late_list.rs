@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::access::{Lacks, listed_hosts};
 use super::{address, lookup};
 use crate::api::App;
 use crate::model::Row;
+use crate::os::task::spawn_blocking;
 use crate::settings::{self, Config};
 
 /// The list is searched again at this interval, because DNS may learn a name late.
@@ -23,6 +25,7 @@ pub(super) async fn names_this_node(
     mut lists: watch::Receiver<Vec<settings::Member>>,
 ) {
     let own = app.members.own().address();
+    let mut has_warned = false;
     loop {
         config.members = lists.borrow_and_update().clone();
         // A member that is removed later must not take the name of another one, whatever DNS says.
@@ -39,8 +42,16 @@ pub(super) async fn names_this_node(
                 if !app.is_member() && has_data_to_lose(&app) {
                     break;
                 }
-                let address = found.own.address();
-                return tracing::warn!("the list of members now names this node as {address}; it starts again to join");
+                let (address, lacks, hosts) = (found.own.address(), Lacks::of_running(&app), listed_hosts(&config));
+                let Ok(Err(error)) = spawn_blocking(move || lacks.check(&hosts)).await else {
+                    return tracing::warn!(
+                        "the list of members now names this node as {address}; it starts again to join"
+                    );
+                };
+                // That start would fail, so the node goes on serving until a reload brings what it lacks.
+                if !std::mem::replace(&mut has_warned, true) {
+                    tracing::error!("the list of members now names this node, but it can't join: {}", error.message());
+                }
             }
         }
         if let Ok(Err(_)) = tokio::time::timeout(AGAIN, lists.changed()).await {

@@ -96,12 +96,17 @@ pub(crate) fn leave_password(data_dir: &Path, user: &str, password: &str, token_
 /// Returns the user's stored hash, and then the one in the user's newest file, as far as they can be read.
 fn known_hashes(data_dir: &Path, user: &str) -> Vec<String> {
     // The node stores a password before it removes its file. So the files are read first.
-    let waiting = files(&DataDir::at(data_dir)).rev().find_map(|name| match read(&data_dir.join(name)) {
-        Ok(Some((named, PasswordHash(hash)))) if named == user => Some(hash),
-        _ => None,
-    });
+    let waiting = waiting_hash(data_dir, user);
     let stored = Settings::of(tools::settings(data_dir).unwrap_or_default()).user(user);
     stored.map(|user| user.password_hash).into_iter().chain(waiting).collect()
+}
+
+/// Returns the hash in the user's newest file.
+pub(super) fn waiting_hash(data_dir: &Path, user: &str) -> Option<String> {
+    files(&DataDir::at(data_dir)).rev().find_map(|name| match read(&data_dir.join(name)) {
+        Ok(Some((named, PasswordHash(hash)))) if named == user => Some(hash),
+        _ => None,
+    })
 }
 
 /// Returns the part of a file's name that stands for this hash. Like a token, it tells nothing about the password.

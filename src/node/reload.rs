@@ -6,12 +6,13 @@
 //! So does the certificate, whenever its files have been renewed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::MissedTickBehavior;
 
 use super::lookup::MemberLookup;
-use super::{accounts, grpc, listener, new_password, tls, token_keys};
+use super::{access, accounts, grpc, listener, new_password, tls};
 use crate::api::App;
 use crate::api::SwitchLookup;
 use crate::api::accounts::lapse;
@@ -20,6 +21,9 @@ use crate::net::server::Server;
 use crate::os::task::spawn_blocking;
 use crate::settings::{self, Config, Diff};
 use crate::telemetry;
+
+/// A member with an empty store looks at this interval which areas its peers guard.
+const NEWCOMER_PAUSE: Duration = Duration::from_millis(20);
 
 type Read = Box<dyn FnOnce() -> Result<Config> + Send>;
 type Request = (Read, oneshot::Sender<Result<Diff>>);
@@ -59,7 +63,11 @@ impl Reload {
         reminders.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                Some((read, reply)) = requests.recv() => drop(reply.send(self.reload(read).await)),
+                Some((read, reply)) = requests.recv() => {
+                    // A refused reload may have made a token key, which the next start would take for a trace of logins.
+                    let reloaded = self.reload(read).await.inspect_err(|_| lapse::follow(&self.app, &self.config));
+                    drop(reply.send(reloaded));
+                }
                 Some(list) = self.member_lookup.lists.recv() => self.member_lookup.apply_list(&mut self.config, list),
                 Some(SwitchLookup { to, outcome }) = self.switches.recv() => {
                     // Sending fails when the operator's request has been cancelled, which doesn't matter here.
@@ -67,9 +75,30 @@ impl Reload {
                 }
                 _ = renewals.tick(), if self.config.tls.certificate.is_some() => self.renew(&mut last_fault).await,
                 _ = reminders.tick(), if self.config.tls.certificate.is_some() => tls::remind(&self.config.tls),
+                () = tokio::time::sleep(NEWCOMER_PAUSE), if lapse::is_newcomer(&self.app) => self.follow_peers(),
                 else => return,
             }
         }
+    }
+
+    /// Lets a member that has started with an empty store guard what its peers guard, once it knows that.
+    fn follow_peers(&mut self) {
+        let Some(areas) = lapse::areas_of_peers(&self.app) else { return };
+        let mut config = self.config.clone();
+        if lapse::keep(&mut config, areas) {
+            if let Err(error) = accounts::options(&config).and_then(|auth| accounts::apply(&config, auth, &self.app)) {
+                return tracing::error!(%error, "this new member can't switch on the authentication that its peers have");
+            }
+            tracing::warn!(
+                "authentication is {} as at the peers, although no setting asks for it",
+                config.logins_in_words()
+            );
+            if config.auth.identity.is_none() {
+                tracing::error!("{}", access::NO_IDENTITY);
+            }
+            self.config = config;
+        }
+        lapse::set_newcomer(&self.app, false);
     }
 
     /// Uses a renewed certificate. A fault is only logged if it differs from that of the last attempt.
@@ -85,8 +114,14 @@ impl Reload {
     }
 
     async fn reload(&mut self, read: Read) -> Result<Diff> {
+        let app = self.app.clone();
         let read = move || {
-            let config = read()?;
+            let mut config = read()?;
+            let warning = access::keep(&mut config, app.auth.guarded());
+            config.warnings.extend(warning);
+            access::check_decision(&config)?;
+            access::Lacks::of_config(&config).check(&access::hosts_of_peers(&app.members))?;
+            access::check_password(&config, app.registry.settings())?;
             let auth = accounts::options(&config)?;
             let servers = accounts::servers(&config)?;
             Ok((config, auth, servers))
@@ -101,8 +136,6 @@ impl Reload {
         if found.live.is_empty() {
             // The trusted certificates may be new even if no property is.
             *self.app.outsiders.servers.write() = servers;
-            // An explicit `false` is no change of a value, but it ends a lapse.
-            lapse::follow(&self.app, &new);
             new_password::apply(&new, &self.app).await;
             return Ok(found);
         }
@@ -110,11 +143,9 @@ impl Reload {
         // values.
         accounts::ensure_admin(&new, &self.app).await?;
         telemetry::levels::set_filter(&new.log.filter)?;
-        self.app.auth.replace(auth, &accounts::areas(&new))?;
+        accounts::apply(&new, auth, &self.app)?;
         *self.app.outsiders.servers.write() = servers;
-        token_keys::follow_settings(&new, &self.app.auth);
         accounts::warn_if_unused(&self.app);
-        lapse::follow(&self.app, &new);
         self.app.live.set_hosts(new.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
+use crate::api::accounts::lapse;
+use crate::auth::Area;
 use crate::commit::feed::Feed;
 use crate::commit::{Ephemeral, Started};
 use crate::error::{Error, Result};
@@ -57,7 +59,9 @@ pub(super) fn finish(
 ) -> Restart {
     let subscriptions = registry.subscriptions().all();
     let mut subscribed = 0;
-    if report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > config.restore.max_downtime_ms) {
+    // A client that has subscribed while no login was needed has shown no right.
+    let lacks_rights = config.auth.enabled && lapse::stored(config) & Area::Clients as u8 == 0;
+    if lacks_rights || report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > config.restore.max_downtime_ms) {
         push.forget(subscriptions);
     } else {
         subscribed = push.restore(subscriptions);

@@ -15,6 +15,7 @@ use super::reload::{Reload, Reloader};
 use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, listener, restore, token_keys};
 use crate::alarms;
 use crate::api::accounts::{directory, lapse};
+use crate::api::admit::callers;
 use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
@@ -150,6 +151,8 @@ fn start_tasks(config: &Config, app: &Arc<App>) -> Result<()> {
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));
     lapse::follow(app, config);
+    app.registry.hearing().refusals.set_limit(app.clock.now_ms().saturating_add(config.restore.max_downtime_ms));
+    callers::follow(app, config);
     tokio::spawn(erased(directory::review::run(app.clone())));
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));
@@ -205,7 +208,10 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     let host =
         if config.bind.is_some_and(|ip| !ip.is_unspecified()) { address.clone() } else { app.members.own().address() };
     tracing::info!("the console is at {}://{host}{}/ (TLS: {})", scheme(config), app.context, config.tls_in_words());
-    if app.auth.has_logins() || address.starts_with("127.") || address.starts_with("[::1]") {
+    if !config.is_decided() {
+        let (logins, callers) = (config.logins_in_words(), config.callers_in_words());
+        tracing::info!("authentication is {logins}, and the node serves {callers}");
+    } else if app.auth.has_logins() || address.starts_with("127.") || address.starts_with("[::1]") {
         tracing::info!("authentication is {}", config.logins_in_words());
     } else {
         tracing::warn!(

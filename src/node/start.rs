@@ -9,7 +9,8 @@ use super::cluster::{self, SharedState};
 use super::figures::{self, NodeMetrics};
 use super::listener::{self, Sockets};
 use super::serve::Opened;
-use super::{Parts, accounts, consensus, grpc, preload, restore, tls};
+use super::{Parts, access, accounts, consensus, grpc, preload, restore, tls};
+use crate::api::accounts::lapse;
 use crate::api::accounts::outsiders::Servers;
 use crate::api::records::Console;
 use crate::api::records::events::Events;
@@ -75,10 +76,13 @@ impl Parts {
     ) -> Result<Opened> {
         let process = ProcessMeter::start();
         let started_ms = wall_now_ms();
+        access::complete(&mut config)?;
         let sockets = Sockets::bind(&config)?;
         let port = listener::port(&sockets.http).unwrap_or(config.port);
         let members = self.runtime.block_on(cluster::find_members(&mut config, port))?;
+        access::Lacks::of_config(&config).check(&access::hosts_of_peers(&members))?;
         let restored = self.restore(&config, start, members, started_ms, progress)?;
+        let is_newcomer = !config.standalone && restored.shared.registry.row_count() == 0;
         let health = self.check_health(&config, &restored, sockets.files.checks)?;
         let cluster = self.join_cluster(&config, &restored)?;
         let (server, grpc_server) =
@@ -86,6 +90,7 @@ impl Parts {
         let (switch_lookup, switches) = mpsc::channel(1);
         let around = Surroundings { port, health, cluster, server, grpc_server, switch_lookup };
         let app = self.assemble(&config, restored, &around, process);
+        lapse::set_newcomer(&app, is_newcomer);
         self.sender = Some(subscriptions::start_sender(&app, config.bind)?);
         let Surroundings { server, grpc_server, .. } = around;
         self.runtime.block_on(async {
@@ -141,6 +146,7 @@ impl Parts {
         let journal = restore::start_journal(config, &registry, &started, feed, contents);
         self.committer = Some((started.commit.clone(), started.thread));
         let journal = self.journal.insert(journal?).clone();
+        access::check_password(config, registry.settings())?;
         let restart = restore::finish(config, &registry, &audience.push, &started.restored, started_ms);
         let console = Console::new(restart, audience.console.clone(), started.stats);
         let servers = accounts::servers(config)?;

@@ -17,13 +17,9 @@ use tokio::task::JoinSet;
 
 use super::accounts::stored_key;
 use crate::api::App;
-use crate::api::accounts::{KEYS_PATH, accept_key, offer_key};
-use crate::auth::keyring::{Loan, OWN, Offer};
+use crate::api::accounts::{logouts, offers};
+use crate::auth::keyring::{Loan, OWN};
 use crate::auth::{Auth, Policy, now_s};
-use crate::cluster::message::{Answer, Request};
-use crate::cluster::peer::{Bounds, Outgoing};
-use crate::model::format;
-use crate::model::member::Member;
 use crate::os::task::spawn_blocking;
 use crate::settings::Config;
 use crate::store::datadir::DataDir;
@@ -39,7 +35,6 @@ const REPEAT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The pause during the first [`REPEAT`], in which peers may just be learning of this member.
 const SHORT_PAUSE: Duration = Duration::from_millis(100);
-const BOUNDS: Bounds = Bounds { connect: PAUSE, total: Duration::from_secs(2), max_answer_bytes: 1 << 16 };
 
 /// The content of the file.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -127,7 +122,7 @@ pub(super) fn follow_settings(config: &Config, auth: &Auth) {
     }
 }
 
-/// Exchanges offers with the peers and stores the loans. This function never returns.
+/// Exchanges offers with the peers and stores the loans and the ended sessions. This function never returns.
 pub(super) async fn share(app: Arc<App>, data_dir: PathBuf) {
     let (began, mut exchanged) = (Instant::now(), HashMap::<String, Instant>::new());
     let (mut signer, mut is_generated, mut offered, mut written) = (Vec::new(), false, None, Stored::read(&data_dir));
@@ -146,11 +141,11 @@ pub(super) async fn share(app: Arc<App>, data_dir: PathBuf) {
             let until_s = (now_s() + policy.tokens.ttl_s() + STEP_S).next_multiple_of(STEP_S);
             policy.borrow_key(OWN, Some(Loan { key: signer.clone(), until_s }));
         }
-        let loan = offer_key(&app).loan;
+        let loan = policy.keyring.loans().remove(OWN);
         exchanged.retain(|_, at| at.elapsed() < REPEAT && loan == offered);
         offered = loan;
         let due = app.members.others().into_iter().filter(|member| !exchanged.contains_key(&member.address()));
-        let calls: JoinSet<_> = due.map(|member| exchange(app.clone(), member)).collect();
+        let calls: JoinSet<_> = due.map(|member| offers::exchange(app.clone(), member)).collect();
         exchanged.extend(calls.join_all().await.into_iter().flatten().map(|address| (address, Instant::now())));
 
         let (stored, dir) = (Stored::of(&policy, false), data_dir.clone());
@@ -158,22 +153,7 @@ pub(super) async fn share(app: Arc<App>, data_dir: PathBuf) {
             written = Some(stored.clone());
             drop(spawn_blocking(move || stored.write(&dir)).await);
         }
+        logouts::save(&app).await;
         tokio::time::sleep(if began.elapsed() < REPEAT { SHORT_PAUSE } else { PAUSE }).await;
     }
-}
-
-/// Exchanges offers with one peer. Returns its address, unless the attempt has to be repeated.
-async fn exchange(app: Arc<App>, member: Member) -> Option<String> {
-    let (peers, address) = (app.cluster.as_ref()?.peers(), member.address());
-    // A Nacos node or an outdated member must not get a key that it has no use for.
-    if member.format_level() < format::FLOOR {
-        let answer = peers.call(&address, &Request::Own).await.ok()?;
-        if !matches!(answer, Answer::Member(told) if told.format_level() >= format::FLOOR) {
-            return Some(address);
-        }
-    }
-    let (target, body) = ([peers.context(), KEYS_PATH].concat(), json::to_vec(&offer_key(&app)));
-    let answer = peers.send(&address, Outgoing::post(target, "application/json", body, BOUNDS)).await.ok()?;
-    let offer: Offer = serde_json::from_slice(&answer.body).ok().filter(|_| answer.is_good())?;
-    accept_key(&app, Offer { from: address.clone(), ..offer }).ok().map(|()| address)
 }

@@ -8,6 +8,7 @@ use std::collections::{HashMap, VecDeque};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -79,8 +80,9 @@ impl Sender {
         let stop = Arc::new(Notify::new());
         let stopping = stop.clone();
         let (queue, buffer, begun) = (VecDeque::new(), vec![0; MAX_ACK_BYTES], Instant::now());
+        let (voidings, delayed) = (registry.subscriptions().voidings(), Delayed::default());
         let mut worker =
-            Worker { push, registry, commit, gate, socket, queue, buffer, begun, faults, delayed: Delayed::default() };
+            Worker { push, registry, commit, gate, voidings, socket, queue, buffer, begun, faults, delayed };
         let run = move || runtime.block_on(worker.run(&stopping));
         let thread = std::thread::Builder::new().name("push".into()).spawn(run);
         Ok(Self { stop, thread: thread.map_err(|e| failed("thread", &e))? })
@@ -101,6 +103,8 @@ struct Worker {
     registry: Arc<Registry>,
     commit: Commit,
     gate: Gate,
+    /// How often the stored subscriptions had been voided at the latest review.
+    voidings: u64,
     socket: PushSocket,
     /// The datagrams that have to be sent, the oldest first, each with its destination and its number. When new
     /// datagrams are added, outdated ones are removed. So the queue holds at most one datagram for each subscription.
@@ -122,15 +126,18 @@ impl Worker {
         loop {
             let due = ticked + if push.subscription_count() == 0 { IDLE_TICK } else { TICK };
             tokio::select! {
-                () = stop.notified() => return self.store_subscriptions(usize::MAX),
-                () = push.service_changed() => {}
-                _ = self.socket.readable() => {}
-                _ = self.socket.writable(), if !self.queue.is_empty() => {}
-                () = sleep_until(due) => {
-                    self.tick();
-                    ticked = tokio::time::Instant::now();
-                }
+                            () = stop.notified() => {
+             self.review();
+             return self.store_subscriptions(usize::MAX);
             }
+                            () = push.service_changed() => {}
+                            _ = self.socket.readable() => {}
+                            _ = self.socket.writable(), if !self.queue.is_empty() => {}
+                            () = sleep_until(due) => {
+                                self.tick();
+                                ticked = tokio::time::Instant::now();
+                            }
+                        }
             self.receive();
             for service in push.take_changed() {
                 self.push_service(&service);
@@ -157,7 +164,29 @@ impl Worker {
         for service in due {
             self.push_service(&service);
         }
+        self.review();
         self.store_subscriptions(MAX_COMMANDS);
+    }
+
+    /// After a change of rights or settings, ends the subscriptions that are no longer allowed, and stores the others again.
+    fn review(&mut self) {
+        let voidings = self.registry.subscriptions().voidings();
+        let is_void = std::mem::replace(&mut self.voidings, voidings) != voidings;
+        if self.push.0.needs_review.swap(false, Ordering::SeqCst) || is_void {
+            let services = self.push.state().subscriptions.counts();
+            services.iter().for_each(|(service, _)| self.end_forbidden(service));
+        }
+        if is_void {
+            self.push.state().subscriptions.store_again();
+        }
+    }
+
+    fn end_forbidden(&self, service: &ServiceKey) {
+        let forbidden = self.push.state().end_forbidden(service, &self.gate);
+        for to in forbidden {
+            let (namespace, service) = (&*service.namespace, &*service.name);
+            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right");
+        }
     }
 
     /// Passes new and ended subscriptions to the committer, the thread that writes to disk. They are sent in groups of
@@ -185,11 +214,7 @@ impl Worker {
         let (now_ms, floor_ms) = (self.push.now_ms(), self.registry.ref_floor_ms());
         let numbering_ms = numbering_ms(wall_now_ms(), floor_ms);
         let list_ms = list::now_ms(&self.registry, &self.commit);
-        let forbidden = self.push.state().end_forbidden(service, &self.gate);
-        for to in forbidden {
-            let (namespace, service) = (&*service.namespace, &*service.name);
-            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right");
-        }
+        self.end_forbidden(service);
         let targets = self.push.state().begin(service, now_ms, life_ms(&switches), numbering_ms);
         let mut contents: HashMap<(Arc<str>, bool), Option<Content>> = HashMap::new();
         let mut built: HashMap<(Arc<str>, bool, i64), Option<Bytes>> = HashMap::new();

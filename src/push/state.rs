@@ -252,7 +252,7 @@ impl State {
         let mut ended = Vec::new();
         self.subscriptions.remove_of(
             service,
-            |one| !gate(service, one.proof.as_ref()),
+            |key, one| !gate(service, [one.subscription.source, key.to.ip()], one.proof.as_ref()),
             |to, number| {
                 self.unacknowledged.give_up(to, number);
                 ended.push(to);

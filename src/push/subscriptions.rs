@@ -102,11 +102,11 @@ impl ServiceSubscriptions {
     /// Removes the subscriptions for which `is_over` returns `true`, and calls `ended` with each of them.
     fn remove(
         &mut self,
-        is_over: impl Fn(&ActiveSubscription) -> bool,
+        is_over: impl Fn(&SubscriberKey, &ActiveSubscription) -> bool,
         mut ended: impl FnMut(&Arc<SubscriberKey>, &ActiveSubscription),
     ) {
         self.all.retain(|key, subscription| {
-            if !is_over(subscription) {
+            if !is_over(key, subscription) {
                 return true;
             }
             ended(key, subscription);
@@ -303,7 +303,7 @@ impl Subscriptions {
         ended: impl FnMut(SocketAddr, Option<i64>),
     ) -> Vec<(Arc<SubscriberKey>, bool)> {
         let since_ms = now_ms.saturating_sub(life_ms);
-        self.remove_of(service, |subscription| subscription.heard_ms < since_ms, ended);
+        self.remove_of(service, |_, subscription| subscription.heard_ms < since_ms, ended);
         let Some(of) = self.services.get(service) else { return Vec::new() };
         of.all.iter().map(|(key, one)| (key.clone(), one.subscription.grouped_names)).collect()
     }
@@ -312,7 +312,7 @@ impl Subscriptions {
     pub(super) fn remove_of(
         &mut self,
         service: &ServiceKey,
-        is_over: impl Fn(&ActiveSubscription) -> bool,
+        is_over: impl Fn(&SubscriberKey, &ActiveSubscription) -> bool,
         mut ended: impl FnMut(SocketAddr, Option<i64>),
     ) {
         let Some(of) = self.services.get_mut(service) else { return };
@@ -358,12 +358,26 @@ impl Subscriptions {
         mut ended: impl FnMut(SocketAddr, Option<i64>),
     ) {
         self.services.retain(|service, of| {
-            of.remove(&is_over, |key, subscription| {
-                ended(key.to, subscription.unacknowledged);
-                self.totals.end(service, key, subscription);
-            });
+            of.remove(
+                |_, one| is_over(one),
+                |key, subscription| {
+                    ended(key.to, subscription.unacknowledged);
+                    self.totals.end(service, key, subscription);
+                },
+            );
             !of.all.is_empty()
         });
+    }
+
+    /// Notes that all subscriptions have to be written to disk again.
+    pub(super) fn store_again(&mut self) {
+        for (service, of) in &self.services {
+            for subscriber in of.all.keys() {
+                self.totals
+                    .unstored
+                    .begin(SubscriptionKey { service: service.clone(), subscriber: subscriber.clone() });
+            }
+        }
     }
 
     /// Returns up to `limit` changes of subscriptions that have to be written to disk.

@@ -7,6 +7,7 @@
 //! | is [cut off](Cut) | the wait of a lost member's client, unless it has sent heartbeats here since |
 //! | is [isolated](Isolation) | its whole timeout afterwards, unless its service has a living instance |
 //! | [could not check](Unchecked) its heartbeats | its timeout from the last of them, for at most a day |
+//! | [refuses](Refusals) its machine, and has not heard it in this run | its whole timeout afterwards |
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -14,6 +15,7 @@ use parking_lot::RwLock;
 
 use super::isolation::Isolation;
 use super::newcomers::Newcomers;
+use super::refusals::Refusals;
 use super::rejections::Rejections;
 use super::unchecked::Unchecked;
 
@@ -46,6 +48,7 @@ pub(crate) struct Hearing {
     cut: RwLock<Cut>,
     pub(crate) isolation: Isolation,
     pub(crate) unchecked: Unchecked,
+    pub(crate) refusals: Refusals,
     /// These excuse nothing.
     pub(crate) rejections: Rejections,
     /// These may have taken the ports of silent clients.

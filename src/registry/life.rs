@@ -249,6 +249,8 @@ impl Registry {
         let hash = || digest::of_pair(service.number(), slot.address());
         let isolation = &self.hearing.isolation;
         let pending_ms = self.hearing.unchecked.pending_ms(hash);
+        let refused_ms =
+            if self.is_heard(service, slot) { 0 } else { self.hearing.refusals.until_ms(slot.ip(), now_ms) };
         Signs {
             member,
             is_held: member.is_some() && self.held.contains(&slot.key(service.key())),
@@ -258,7 +260,7 @@ impl Registry {
             silent_from_ms: self.hearing.unchecked.paused_until_ms(
                 hash,
                 pending_ms,
-                self.silent_from_ms(service, slot),
+                self.silent_from_ms(service, slot).max(refused_ms),
             ),
             is_pending: pending_ms.is_some(),
             excused_ms: self.hearing.excused_ms().max(self.hearing.cut_until_ms()),

@@ -198,6 +198,15 @@ impl Settings {
     }
 
     /// Stores a setting, or removes it if `setting` is `None`.
+    /// Whether this change could take a right or a password from somebody.
+    pub(super) fn would_end_rights(&self, key: &SettingKey, setting: Option<&Setting>) -> bool {
+        match (key, self.get(key).as_deref()) {
+            (SettingKey::User(_), Some(before)) => setting != Some(before),
+            (SettingKey::Role { .. } | SettingKey::Permission { .. }, Some(_)) => setting.is_none(),
+            _ => false,
+        }
+    }
+
     pub(super) fn apply(&self, key: SettingKey, setting: Option<Arc<Setting>>) {
         if key == SettingKey::Switches {
             *self.switches.write() = match setting.as_deref() {

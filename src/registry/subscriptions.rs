@@ -4,8 +4,12 @@
 //! The module `push` decides which subscriptions are alive. New subscriptions are stored and ended ones are removed,
 //! both on disk and here. After a restart, `push` reads the subscriptions from here. So the clients are notified even
 //! of the first change after the restart.
+//!
+//! A stored subscription names no user, so it must be one whose right still holds. Any row that takes a right away
+//! *voids* all of them, also when the log is replayed. `push` then stores those again that are still allowed.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use hashbrown::HashMap;
 use parking_lot::RwLock;
@@ -14,21 +18,34 @@ use crate::model::subscription::{Subscription, SubscriptionKey};
 
 /// The stored subscriptions of all services. The module `push` limits their number.
 #[derive(Default)]
-pub(crate) struct Subscriptions(RwLock<HashMap<SubscriptionKey, Arc<Subscription>, foldhash::fast::RandomState>>);
+pub(crate) struct Subscriptions {
+    all: RwLock<HashMap<SubscriptionKey, Arc<Subscription>, foldhash::fast::RandomState>>,
+    voidings: AtomicU64,
+}
 
 impl Subscriptions {
     /// The number of stored subscriptions.
     pub(crate) fn count(&self) -> usize {
-        self.0.read().len()
+        self.all.read().len()
     }
 
     /// All stored subscriptions, in no particular order.
     pub(crate) fn all(&self) -> Vec<(SubscriptionKey, Arc<Subscription>)> {
-        self.0.read().iter().map(|(key, one)| (key.clone(), one.clone())).collect()
+        self.all.read().iter().map(|(key, one)| (key.clone(), one.clone())).collect()
+    }
+
+    pub(super) fn void(&self) {
+        self.all.write().clear();
+        self.voidings.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Returns how often the subscriptions have been voided.
+    pub(crate) fn voidings(&self) -> u64 {
+        self.voidings.load(Ordering::SeqCst)
     }
 
     pub(super) fn apply(&self, key: SubscriptionKey, subscription: Option<Arc<Subscription>>) {
-        let mut all = self.0.write();
+        let mut all = self.all.write();
         match subscription {
             Some(subscription) => all.insert(key, subscription),
             None => all.remove(&key),
@@ -36,10 +53,10 @@ impl Subscriptions {
     }
 
     pub(super) fn keys(&self) -> Vec<SubscriptionKey> {
-        self.0.read().keys().cloned().collect()
+        self.all.read().keys().cloned().collect()
     }
 
     pub(super) fn get(&self, key: &SubscriptionKey) -> Option<Arc<Subscription>> {
-        self.0.read().get(key).cloned()
+        self.all.read().get(key).cloned()
     }
 }

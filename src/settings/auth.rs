@@ -7,11 +7,13 @@
 use std::fmt;
 use std::path::Path;
 
+use ipnet::IpNet;
+
 use super::Config;
 use super::keys::{key, live, secret, settings};
 use super::sources::{Source, Sources};
 use super::token_key;
-use super::value::{boolean, parts, text, whole};
+use super::value::{boolean, networks, parts, text, whole};
 use crate::error::{Error, Result};
 use crate::model::account::KEY_FILE;
 
@@ -26,8 +28,13 @@ pub(super) const CACHING_KEY: &str = "nacos.core.auth.caching.enabled";
 pub(super) const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
 pub(super) const IDENTITY_KEY: &str = "nacos.core.auth.server.identity.value";
 const CHECK_PEERS_KEY: &str = "nacre.cluster.check-peers";
-const ALLOW_PUBLIC_KEY: &str = "nacre.auth.allow-public-secrets";
+pub(crate) const ALLOW_PUBLIC_KEY: &str = "nacre.auth.allow-public-secrets";
 pub(super) const TRUST_AGENTS_KEY: &str = "nacos.core.auth.enable.userAgentAuthWhite";
+
+/// Ends every message about a node for which no setting says who may call.
+pub(crate) const WAYS_TO_DECIDE: &str = "at the node, require logins with --auth (NACOS_CORE_AUTH_ENABLED=true), or allow \
+    networks with a setting like nacre.auth.anonymous-from=10.0.0.0/8 (NACRE_AUTH_ANONYMOUS_FROM), or serve everybody \
+    with nacos.core.auth.enabled=false";
 
 /// The properties that switch logins on.
 pub(super) const LOGIN_SWITCHES: [&str; 3] = [ENABLED_KEY, CONSOLE_KEY, ADMIN_KEY];
@@ -89,8 +96,13 @@ settings! {
         pub(crate) console: bool = live(CONSOLE_KEY, "false"), boolean;
         /// Whether the API needs a login, except for what applications use.
         pub(crate) admin: bool = live(ADMIN_KEY, "false"), boolean;
-        /// The host names under which browsers may use the node, in lower case. An empty list allows all names.
+        /// The host names under which browsers may use the node, in lower case. On a decided node, an empty list allows
+        /// all names.
         pub(crate) hosts: Vec<String> = live("nacre.http.allowed-hosts", ""), host_names;
+        /// The networks that an undecided node serves besides its own machine.
+        pub(crate) anonymous_from: Vec<IpNet> = live("nacre.auth.anonymous-from", ""), networks;
+        /// Whether a node that would serve no other machine refuses to start.
+        pub(crate) requires_decision: bool = live("nacre.auth.require-decision", "false"), boolean;
     }
 }
 
@@ -99,8 +111,7 @@ settings! {
 pub struct AuthSettings {
     /// Whether clients have to log in.
     pub enabled: bool,
-    /// The key that signs login tokens, at least 32 bytes. `None` when authentication is off, or when the node has to
-    /// create a key.
+    /// The key that signs login tokens, at least 32 bytes. `None` when the node has to create a key.
     pub token_key: Option<Secret<Vec<u8>>>,
     /// Time in seconds for which a login token is valid.
     pub token_ttl_s: u64,
@@ -108,6 +119,8 @@ pub struct AuthSettings {
     pub identity: Option<(String, Secret<String>)>,
     /// Whether the node checks that messages of other nodes really come from members of the cluster.
     pub(crate) check_peers: bool,
+    /// Whether secrets that everybody knows are accepted.
+    pub(crate) allows_public: bool,
     /// Password of the first user. The node creates this user when it first starts with authentication. `None` for a
     /// random password.
     pub(crate) admin_password: Option<Secret<String>>,
@@ -131,15 +144,24 @@ impl AuthSettings {
                  {CONSOLE_KEY} and {ADMIN_KEY} are set to true"
             ));
         }
-        let token_key = if has_logins { auth.token_key(sources, &data_dir.join(KEY_FILE))? } else { None };
+        let warnings = sources.warnings.len();
+        let mut token_key = auth.token_key(sources, &data_dir.join(KEY_FILE));
+        if !has_logins {
+            // The key only matters if the data directory or the peers ask for logins. A bad one is then ignored.
+            sources.warnings.truncate(warnings);
+            token_key = token_key.or(Ok(None));
+        }
         if auth.trust_agents {
             let text = format!("{TRUST_AGENTS_KEY}=true has no effect, because clients can send any agent name");
             sources.warnings.push(text);
         }
         if !auth.check_peers {
-            let text =
-                format!("{CHECK_PEERS_KEY}=false: everybody who can reach this node can change its data like a peer");
-            sources.warnings.push(text);
+            let who = if has_logins {
+                "every program on the machine of a member"
+            } else {
+                "everybody who can reach this node"
+            };
+            sources.warnings.push(format!("{CHECK_PEERS_KEY}=false: {who} can change its data like a peer"));
         }
         let identity = auth.identity(sources, has_logins)?;
         if identity.is_some() && auth.identity.len() < GOOD_IDENTITY_BYTES {
@@ -148,10 +170,11 @@ impl AuthSettings {
         }
         let settings = Self {
             enabled: auth.enabled,
-            token_key,
+            token_key: token_key?,
             token_ttl_s: auth.token_ttl_s,
             identity,
             check_peers: auth.check_peers,
+            allows_public: auth.allow_public,
             admin_password: Some(auth.admin_password).filter(|text| !text.is_empty()).map(Secret),
         };
         Ok((settings, guards))
@@ -162,6 +185,15 @@ impl Config {
     /// Whether somebody has given this property a value, even if that equals its default.
     pub(crate) fn is_set(&self, key: &str) -> bool {
         self.settings.iter().any(|setting| setting.key.name == key && setting.source != Source::Default)
+    }
+
+    /// Whether a setting says who may call the node.
+    pub(crate) fn is_decided(&self) -> bool {
+        self.auth.enabled || self.is_set(ENABLED_KEY) || self.guards.console && self.guards.admin
+    }
+
+    pub(crate) fn serves_no_other_machine(&self) -> bool {
+        !self.is_decided() && self.guards.anonymous_from.is_empty()
     }
 
     /// Returns the configured key that signs tokens, unless everybody knows it.
@@ -178,7 +210,7 @@ impl Config {
 }
 
 impl AuthProperties {
-    /// Returns the configured key for tokens, for a node that has logins. `own_key` is the file in which the node keeps
+    /// Returns the configured key for tokens. `own_key` is the file in which the node keeps
     /// a key that it has generated.
     fn token_key(&self, sources: &mut Sources, own_key: &Path) -> Result<Option<Secret<Vec<u8>>>> {
         if self.token_key.is_empty() {

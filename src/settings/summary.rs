@@ -3,11 +3,12 @@
 use super::{Config, Member, NamedBy};
 
 impl Config {
-    /// Returns one line each about the members, the logins and TLS.
-    pub fn summary(&self) -> [String; 3] {
+    /// Returns one line each about the members, the logins, the callers and TLS.
+    pub fn summary(&self) -> [String; 4] {
         [
             format!("members: {}", self.members_in_words()),
             format!("logins: {}", self.logins_in_words()),
+            format!("callers: {}", self.callers_in_words()),
             format!("TLS: {}", self.tls_in_words()),
         ]
     }
@@ -33,6 +34,16 @@ impl Config {
             (true, false) => "only for the console, not for any API",
             (false, true) => "only for the API for administration, not for the console or applications",
             (false, false) => "off",
+        }
+    }
+
+    /// Says which machines may call.
+    pub(crate) fn callers_in_words(&self) -> String {
+        let networks: Vec<String> = self.guards.anonymous_from.iter().map(ToString::to_string).collect();
+        match &networks[..] {
+            _ if self.is_decided() => "all machines".to_owned(),
+            [] => "only this machine".to_owned(),
+            _ => format!("only this machine and {}", networks.join(", ")),
         }
     }
 

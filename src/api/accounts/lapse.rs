@@ -1,13 +1,16 @@
-//! Notices when a node runs without authentication by accident, for example because a variable got lost in a deploy.
+//! Keeps a node from losing its authentication by accident, for example because a variable got lost in a deploy.
 //!
-//! An [`Area`] is *undecided* if it needs no login only because that is the default. This is a *lapse* if the area needs
-//! a login at a peer, or has needed one here since its property was last set to `false`. The file [`AUTHENTICATION`]
-//! remembers the latter as a set of areas, in one decimal number.
+//! An [`Area`] is *unset* if no setting says whether it needs a login. Such an area keeps the login that it has needed
+//! before. The file [`AUTHENTICATION`] remembers the guarded areas as a set, in one decimal number. A member that starts
+//! with an empty store is a *newcomer*, and takes these areas from its peers. Any other member only raises an alert if
+//! a peer guards one of its unset areas, which is a *lapse*.
 
 use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 use crate::api::App;
 use crate::auth::{ALL_AREAS, Area};
+use crate::cluster::links::Link;
 use crate::model::Durability;
 use crate::settings::Config;
 use crate::settings::auth::{ADMIN_KEY, CONSOLE_KEY, ENABLED_KEY};
@@ -18,47 +21,95 @@ use crate::store::datadir::layout::{AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS};
 const SWITCHES: [(&str, u8); 3] =
     [(ENABLED_KEY, ALL_AREAS), (CONSOLE_KEY, Area::Console as u8), (ADMIN_KEY, Area::Admin as u8)];
 
-/// What the settings say about a lapse. Each field is a set of areas.
-#[derive(Default, Clone, Copy)]
+#[derive(Default)]
 pub(crate) struct Lapse {
-    undecided: u8,
-    /// The areas that have needed a login here since they were last opened on purpose.
-    expected: u8,
+    /// The set of the areas that are unset and need no login.
+    unset: AtomicU8,
+    is_newcomer: AtomicBool,
+}
+
+/// Returns the set of the areas about which the settings say nothing.
+fn unset(config: &Config) -> u8 {
+    SWITCHES.iter().filter(|(key, _)| config.is_set(key)).fold(ALL_AREAS, |set, (_, areas)| set & !areas)
+}
+
+fn read(dir: &DataDir) -> Option<u8> {
+    str::from_utf8(&dir.read(AUTHENTICATION).ok()?).ok()?.trim().parse().ok()
+}
+
+fn has_trace(dir: &DataDir) -> bool {
+    [AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS].iter().any(|name| dir.read(name).is_ok())
+}
+
+/// Returns the set of the areas that the data directory has guarded in its last run.
+pub(crate) fn stored(config: &Config) -> u8 {
+    let dir = DataDir::at(&config.data_dir);
+    // Releases before 0.6.0 lack the file. Their keys show that there was authentication, but not for which area.
+    // So all areas count then, unless the settings decide about any of them.
+    read(&dir).unwrap_or(if has_trace(&dir) && unset(config) == ALL_AREAS { ALL_AREAS } else { 0 })
+}
+
+/// Lets `config` guard those of the `areas` that are unset. Returns whether that has changed anything.
+pub(crate) fn keep(config: &mut Config, areas: u8) -> bool {
+    let kept = areas & unset(config);
+    let before = (config.auth.enabled, config.guards.console, config.guards.admin);
+    config.auth.enabled |= kept & Area::Clients as u8 != 0;
+    config.guards.console |= kept & Area::Console as u8 != 0;
+    config.guards.admin |= kept & Area::Admin as u8 != 0;
+    before != (config.auth.enabled, config.guards.console, config.guards.admin)
 }
 
 /// Takes note of the settings, once they are in effect after a start or a reload.
 pub(crate) fn follow(app: &App, config: &Config) {
-    let dir = DataDir::at(&config.data_dir);
-    let guarded = app.auth.guarded();
-    let decided = SWITCHES.iter().filter(|(key, _)| config.is_set(key)).fold(guarded, |set, (_, areas)| set | areas);
-    let stored = dir.read(AUTHENTICATION).ok().and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok());
-    // Releases before 0.6.0 lack the file. Their keys show that there was authentication, but not for which area.
-    // So all areas count then, unless the settings decide about any of them.
-    let has_trace = [AUTHENTICATION, TOKEN_KEY, TOKEN_LOANS].iter().any(|name| dir.read(name).is_ok());
-    let before = stored.unwrap_or(if has_trace && decided == 0 { ALL_AREAS } else { 0 });
-    let undecided = ALL_AREAS & !decided;
-    // The set in memory counts too, because the file may not have been written.
-    let expected = guarded | ((before | app.lapse.read().expected) & undecided);
-    *app.lapse.write() = Lapse { undecided, expected };
-    let is_worth_a_file = has_trace || expected != 0 && config.store.durability != Durability::Off;
-    if is_worth_a_file
-        && stored != Some(expected)
-        && let Err(error) = dir.replace(AUTHENTICATION, |file| writeln!(file, "{expected}"))
-    {
-        tracing::warn!(%error, "the file {AUTHENTICATION} can't be written, so the next start may raise a wrong alert, or none");
+    let (dir, guarded) = (DataDir::at(&config.data_dir), app.auth.guarded());
+    let unset = unset(config) & !guarded;
+    app.lapse.unset.store(unset, Ordering::Relaxed);
+    if unset == 0 {
+        set_newcomer(app, false);
     }
+    let is_worth_a_file = has_trace(&dir) || guarded != 0 && config.store.durability != Durability::Off;
+    if is_worth_a_file
+        && read(&dir) != Some(guarded)
+        && let Err(error) = dir.replace(AUTHENTICATION, |file| writeln!(file, "{guarded}"))
+    {
+        tracing::warn!(%error, "the file {AUTHENTICATION} can't be written, so set {ENABLED_KEY} before the next start");
+    }
+}
+
+pub(crate) fn set_newcomer(app: &App, is_newcomer: bool) {
+    app.lapse.is_newcomer.store(is_newcomer, Ordering::Release);
+}
+
+#[inline]
+pub(crate) fn is_newcomer(app: &App) -> bool {
+    app.lapse.is_newcomer.load(Ordering::Acquire)
+}
+
+/// Returns why a newcomer serves nobody yet. A cluster that has no users guards nothing.
+#[inline]
+pub(in crate::api) fn obstacle(app: &App) -> Option<&'static str> {
+    let may_be_guarded = is_newcomer(app) && !app.registry.settings().users().is_empty();
+    if may_be_guarded { Some("this new member has not heard yet whether its peers require a login") } else { None }
+}
+
+/// Returns the set of the areas that the peers of a newcomer guard, once it knows them.
+pub(crate) fn areas_of_peers(app: &App) -> Option<u8> {
+    let (links, group) = (&app.cluster.as_ref()?.peers().links, app.consensus.as_ref()?);
+    // A pulse that is read afterwards is at least as new as the data.
+    let has_data = group.has_caught_up();
+    let has_users = !app.registry.settings().users().is_empty();
+    let peers = app.members.others();
+    let pulses: Vec<_> = peers.iter().filter_map(|peer| Some(links.get(&peer.address())?.pulse()?.guarded)).collect();
+    // Another newcomer names no areas.
+    let told = pulses.iter().flatten().copied().reduce(|set, areas| set | areas);
+    let is_settled = has_data && (told.is_some() || !has_users || pulses.len() == peers.len());
+    if is_settled || told.is_some_and(|areas| areas != 0) { Some(told.unwrap_or(0)) } else { None }
 }
 
 /// Describes the lapse of this node, if it has one.
 pub(in crate::api) fn trouble(app: &App) -> Option<String> {
-    let Lapse { undecided, expected } = *app.lapse.read();
-    let evidence = if expected & undecided != 0 {
-        "was on before".to_owned()
-    } else {
-        let links = &app.cluster.as_ref()?.peers().links;
-        let peers =
-            links.peers_where(|link| link.pulse().and_then(|pulse| pulse.guarded).unwrap_or(0) & undecided != 0);
-        format!("is on at {}", peers.first()?)
-    };
-    Some(format!("authentication is off, but {evidence}; switch it on, or set {ENABLED_KEY}=false"))
+    let unset = app.lapse.unset.load(Ordering::Relaxed);
+    let guards_more = |link: &Link| link.pulse().and_then(|pulse| pulse.guarded).unwrap_or(0) & unset != 0;
+    let peers = app.cluster.as_ref()?.peers().links.peers_where(guards_more);
+    Some(format!("authentication is off, but is on at {}; switch it on, or set {ENABLED_KEY}=false", peers.first()?))
 }

@@ -80,7 +80,7 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
     };
     let is_known = goals.labels.contains_key(target) || is_namespace(app, target);
     if choice.namespace.is_some() && !is_known {
-        return Err(unknown(app, target));
+        return Err(unknown(app, admitted, target));
     }
     if options.prune {
         let named = goals.all.iter().filter_map(Goal::key).collect();
@@ -99,8 +99,8 @@ pub(super) fn is_namespace(app: &App, id: &str) -> bool {
     namespaces::exists(app, id) || app.registry.configurations().counts().contains_key(id)
 }
 
-pub(super) fn unknown(app: &App, namespace: &str) -> Error {
-    Error::Input(match namespaces::labels(app).named(namespace).as_slice() {
+pub(super) fn unknown(app: &App, admitted: &Admitted, namespace: &str) -> Error {
+    Error::Input(match namespaces::Sight::of(app, admitted).labels().named(namespace).as_slice() {
         [] => format!("there is no namespace {namespace}; create it first, in the console or by the API"),
         ids => format!("there is no namespace {namespace} by its id; that is the name of {}", ids.join(" and ")),
     })

@@ -84,7 +84,7 @@ pub(super) fn make(
     let used: BTreeSet<&str> = planner.places.keys().map(Key::namespace).collect();
     let is_unknown = |id: &&&str| !goals.labels.contains_key(**id) && !goals::is_namespace(app, id);
     if let Some(id) = used.iter().find(is_unknown).filter(|_| goals.undoes.is_none()) {
-        return Err(goals::unknown(app, id));
+        return Err(goals::unknown(app, admitted, id));
     }
     let labels = missing_labels(app, admitted, goals.labels, if options.read_only { BTreeSet::new() } else { used })?;
     plan.entries.sort_by(|a, b| (&a.namespace, &a.group, &a.data_id).cmp(&(&b.namespace, &b.group, &b.data_id)));

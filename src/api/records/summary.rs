@@ -32,6 +32,7 @@ pub(crate) struct Summary {
 }
 
 /// A service with the numbers of its instances.
+#[derive(Clone)]
 pub(crate) struct ServiceSummary {
     pub(crate) service: Arc<Service>,
     pub(crate) counts: Counts,

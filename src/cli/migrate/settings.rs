@@ -17,8 +17,9 @@ use crate::model::{DEFAULT_NAMESPACE, Row};
 use crate::wire::switches;
 
 const NO_HASH: &str = "Nacos shows no password hash for these users, so they need new passwords (nacre user passwd)";
-const PUBLIC_PASSWORD: &str = "This user has the password `nacos`, which everybody knows. A start with logins replaces \
-                               it by that in NACRE_AUTH_ADMIN_PASSWORD, if you set one";
+const PUBLIC_PASSWORD: &str = "This user has the password `nacos`, which everybody knows. A start with logins is \
+                               refused unless NACRE_AUTH_ADMIN_PASSWORD has a new one, or you set \
+                               nacre.auth.allow-public-secrets=true";
 const OF_LDAP: &str = "These users have logged in through LDAP. Their filler password `nacos` opens nothing here, so \
                        give nacre the LDAP properties of Nacos, or give them passwords (nacre user passwd)";
 /// A hash with a higher cost is not one that Nacos has made, and could take hours to check.

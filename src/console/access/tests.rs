@@ -22,19 +22,12 @@ async fn an_admin_sees_who_may_do_what_and_can_delete_everybody_but_admins() {
     assert!(permissions.contains("<option value=\":*:*\">public: services and"), "{permissions}");
 }
 
-#[test]
-fn a_pattern_must_be_able_to_match_something() {
-    let rule = regex::Regex::new(&format!("^(?:{})$", super::resource_rule())).unwrap();
-    let good = "* dev* dev:* :*:* public:*:* *:config/* dev:*:*.yaml dev:*:conf* dev:a:b:config/配置.yml dev:*/app.yaml \
-                :G:naming/providers:a/b:1.0: naming/switches";
-    let bad = "dev dev: dev:G dev/* *:G dev:G:app.yaml dev:*:app.yaml dev:*:pay* dev:*:configs/* dev:*:config/ \
-               dev:*:config/a/b dev::config/a dev:config/* config/*";
-    for pattern in good.split(' ') {
-        assert!(rule.is_match(pattern), "{pattern}");
-    }
-    for pattern in bad.split(' ').chain(["dev:*:* ", " dev:*:*"]) {
-        assert!(!rule.is_match(pattern), "{pattern}");
-    }
+#[tokio::test]
+async fn a_stored_permission_that_matches_nothing_is_marked() {
+    let world = World::of_one();
+    ["dev:*:*", "dev", "dev:*:configs/*"].into_iter().for_each(|resource| world.permit("readers", resource, "r"));
+    let text = page(&world.serve(BROWSER).await, "?part=permissions").await;
+    assert_eq!(text.matches(">Matches nothing<").count(), 2, "{text}");
 }
 
 #[tokio::test]

@@ -135,6 +135,12 @@ const NODE: Table = &[
         "authentication is off, but is on at {}; switch it on, or set {}",
         "鉴权未开启，但 {} 已开启；请开启鉴权，或设置 {}",
     ),
+    (
+        "nacre refuses {}, because no setting lets other machines call it; at the node, require logins with {}, or allow \
+         networks with a setting like {}, or serve everybody with {}",
+        "nacre 拒绝了 {} 的请求，因为没有设置允许其他机器访问；请在节点上用 {} 开启鉴权，或用 {} 之类的设置允许某些网络，或用 {} 允许所有人访问",
+    ),
+    ("the node no longer refuses other machines", "节点已不再拒绝其他机器"),
     ("configurations may have been lost", "配置可能已丢失"),
     ("the node is ready again", "节点已恢复就绪"),
     ("the cluster has a leader again", "集群已重新选出主节点"),

@@ -1,4 +1,5 @@
 //! Draws the charts at the top of the overview. They describe the whole node, not the namespace that is selected.
+//! Only the counts leave out the namespaces in which the user has no right.
 
 use std::sync::Arc;
 
@@ -25,7 +26,13 @@ struct Tile<'a> {
 pub(super) fn draw(view: &View, span: Span) -> Markup {
     let (words, console) = (view.words, view.console());
     let (samples, grpc) = (console.history.samples(span), console.history.grpc.samples(span));
-    let unhealthy: usize = view.summaries().iter().map(|service| service.unhealthy()).sum();
+    let summaries = view.summaries();
+    let (instances, history) = if view.sight().has_all() {
+        (api::services::count(&view.app).instances, &samples[..])
+    } else {
+        (summaries.iter().map(|service| service.counts.instances).sum(), &[][..])
+    };
+    let unhealthy: usize = summaries.iter().map(|service| service.unhealthy()).sum();
     let grown = |counter: fn(&Sample) -> u64| total(&samples, counter);
     let rate = |name, note, points: Vec<Point>| {
         let value = points.last().map_or_else(|| words.unknown.to_owned(), |now| decimal(now.value));
@@ -42,9 +49,9 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         Tile {
             name: words.instances,
             note: if unhealthy > 0 { fill(words.unhealthy_count, &[&number(unhealthy)]) } else { String::new() },
-            value: number(api::services::count(&view.app).instances),
+            value: number(instances),
             unit: "",
-            points: samples.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
+            points: history.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
         },
         rate(words.heartbeats, unknown_beats, rates(&samples, |sample| sample.beats + sample.unknown_beats)),
         Tile {

@@ -1,8 +1,8 @@
 //! Recognizes requests that come from members of the cluster (`spec/distro.md` 15). Nacos has no such check: it trusts
 //! everybody who can reach its port.
 //!
-//! With each request, members send the *server identity*, a secret header that all of them share. If no identity is
-//! configured, the connection must come from the IP address of a member. If TLS is required between the members, they also
+//! With each request, members send the *server identity*, a secret header that all of them share. Without
+//! authentication and an identity, the connection must come from the IP address of a member. If TLS is required between the members, they also
 //! have to show their certificates.
 
 use std::net::IpAddr;
@@ -32,7 +32,8 @@ pub(crate) fn moved_host(app: &App, headers: &HeaderMap, ip: IpAddr) -> Option<A
     app.cluster.as_ref()?;
     let claimed = headers.get(REQUEST_SOURCE)?.to_str().ok()?;
     let host = app.members.host(claimed).filter(|host| !host.is_at(ip))?;
-    if app.auth.policy().identity.is_some() {
+    let policy = app.auth.policy();
+    if policy.identity.is_some() && policy.check_peers {
         // The members recognize each other by a secret header. So this node can check the request without knowing the
         // member's IP address, and the request doesn't have to wait for a DNS lookup. But this node needs the address
         // for its own requests to the member, so look it up in the background.
@@ -47,14 +48,14 @@ impl Auth {
     /// identity (the secret header of the members) is checked even if authentication is off.
     pub(crate) fn is_peer(&self, app: &App, headers: &HeaderMap, ip: IpAddr) -> bool {
         let policy = self.policy();
+        let is_at_member = || app.members.is_from_member(ip) && !proxied::is_marked(headers);
         match &policy.identity {
             _ if headers.contains_key(UNCERTIFIED) => false,
             Some(identity) if identity.is_in(headers) => true,
-            // The members share a secret header, but this request doesn't contain it. If authentication is on, the
-            // sender doesn't count as a member. If authentication is off, the setting `nacre.cluster.check-peers`
-            // decides (see the last line of this `match`).
-            Some(_) if self.has_logins() => false,
-            None if app.members.is_from_member(ip) && !proxied::is_marked(headers) => true,
+            // Any program on the machine of a member has its address. So that only counts while the members get their
+            // identity one after the other.
+            _ if self.has_logins() => !policy.check_peers && is_at_member(),
+            None if is_at_member() => true,
             _ => !policy.check_peers,
         }
     }
@@ -93,6 +94,7 @@ impl Auth {
                 "it has shown no certificate (nacre.cluster.tls.required)".to_owned()
             }
             Some(_) => "the server identity is missing or wrong".to_owned(),
+            None if self.has_logins() => "this node has no server identity".to_owned(),
             None if proxied::is_marked(headers) => "the request has come through a proxy".to_owned(),
             None => format!("no member has the address {}", ip.to_canonical()),
         };

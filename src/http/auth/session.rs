@@ -1,5 +1,5 @@
 //! Logs users in to the web console, and recognizes them by a cookie until they log out. This cookie contains the
-//! *session*, a token that scripts can't read. The node itself stores nothing about sessions.
+//! *session*, a token that scripts can't read. The node only stores which sessions have ended.
 //!
 //! A browser adds its cookies to every request, even if the page of another website causes the request. So the API only
 //! accepts the cookie together with the header `Nacre-Console`, which pages of other websites can't send (see
@@ -17,12 +17,13 @@ use hyper::http::uri::Authority;
 
 use super::login::{attempt, check_login};
 use crate::api::App;
-use crate::api::accounts::{self, Proof, Purpose, outsiders};
+use crate::api::accounts::{self, Proof, Purpose, logouts, outsiders};
 use crate::auth::now_s;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cors;
 use crate::http::reply::Reply;
+use crate::os::clock::wall_now_ms;
 
 /// The header in which a proxy tells this node whether the client used `http` or `https`.
 pub(in crate::http) const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
@@ -37,10 +38,16 @@ pub(crate) fn login(call: &Call<'_>) -> Result<Step> {
     })
 }
 
-/// Handles `POST logout`: ends a session of the web console. The answer tells the browser to delete the cookie.
+/// Handles `POST logout`: ends a session of the web console, also for every copy of its cookie.
 pub(crate) fn logout(call: &Call<'_>) -> Result<Step> {
     require_console(call)?;
-    Ok(Step::Answer(Reply::ok().with_cookie(Cookie::of_session(call).set("", 0)?)))
+    let done = Step::Answer(Reply::ok().with_cookie(Cookie::of_session(call).set("", 0)?));
+    let Some(claims) = token(call).and_then(|token| accounts::read_token(call.app, token)) else { return Ok(done) };
+    let app = call.app.clone();
+    Ok(Step::Wait(Box::pin(async move {
+        logouts::log_out(&app, claims).await;
+        Ok(done)
+    })))
 }
 
 /// Refuses a request that doesn't come from the script of the web console. Otherwise another website could log the user
@@ -59,7 +66,7 @@ pub(crate) fn renewed(call: &Call<'_>) -> Option<HeaderValue> {
     let ttl_s = call.app.auth.policy().tokens.ttl_s();
     let is_old = claims.expires_s.saturating_sub(now_s()) < ttl_s / 2;
     let password = claims.password.filter(|_| is_old && claims.user == **user)?;
-    issue(call.app, user, password, ttl_s, &Cookie::of_session(call)).ok()
+    issue(call.app, user, password, claims.session?, ttl_s, &Cookie::of_session(call)).ok()
 }
 
 /// Returns the token in the session cookie. Returns `None` if the request has no session cookie, or if the cookie
@@ -85,11 +92,12 @@ pub(crate) fn cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> 
 
 /// Returns the cookie of a new session.
 pub(super) fn begin(app: &App, proof: &Proof, cookie: &Cookie) -> Result<HeaderValue> {
-    issue(app, &proof.login.user, proof.login.digest(), proof.ttl_s, cookie)
+    let id = format!("{:013}-{:08x}", wall_now_ms(), fastrand::u32(..));
+    issue(app, &proof.login.user, proof.login.digest(), id, proof.ttl_s, cookie)
 }
 
-fn issue(app: &App, user: &str, password: String, ttl_s: u64, cookie: &Cookie) -> Result<HeaderValue> {
-    cookie.set(&app.auth.policy().tokens.issue_until(user, Some(password), now_s().saturating_add(ttl_s))?, ttl_s)
+fn issue(app: &App, user: &str, password: String, id: String, ttl_s: u64, cookie: &Cookie) -> Result<HeaderValue> {
+    cookie.set(&app.auth.policy().tokens.issue_session(user, password, id, now_s().saturating_add(ttl_s))?, ttl_s)
 }
 
 /// Returns the name of the session cookie. The name contains the port in the address bar of the browser, because

@@ -4,7 +4,7 @@
 //! These names and descriptions are only labels that consoles show. Clients can register instances in a namespace
 //! without a label. When a label is deleted, the services of its namespace stay.
 
-use crate::api::namespaces;
+use crate::api::namespaces::{self, Sight};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::model::command::LabelText;
@@ -20,7 +20,8 @@ fn answer_bool(value: bool) -> Result<Step> {
 /// the single namespace in `namespaceId`. With `checkNamespaceIdExist=true`, the answer says whether the namespace in
 /// `customNamespaceId` exists.
 pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
-    let count = namespaces::configuration_counts(call.app, call.admitted()?);
+    let sight = Sight::of(call.app, call.admitted()?);
+    let count = sight.configuration_counts();
     let one = call.params.raw("show") == Some("all");
     let check = call.params.raw("checkNamespaceIdExist") == Some("true");
     let is_like_2 = call.is_like_2();
@@ -28,7 +29,7 @@ pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
         (true, true) => Err(Error::Refused("show and checkNamespaceIdExist don't go together".into())),
         (true, false) if is_like_2 => {
             let id = call.present("namespaceId")?;
-            let label = namespaces::find(call.app, id);
+            let label = sight.find(id);
             if label.is_none() && !id.trim().is_empty() {
                 return Err(Error::Refused(format!("namespaceId [ {id} ] not exist")));
             }
@@ -38,16 +39,16 @@ pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
             "" => Step::json(namespace::detail(None, count(""))),
             id => {
                 let unknown = || Error::Refused(format!("namespace {id} not found"));
-                let label = namespaces::find(call.app, id).ok_or_else(unknown)?;
+                let label = sight.find(id).ok_or_else(unknown)?;
                 Step::json(namespace::detail(Some((id, &label)), count(id)))
             }
         },
         (false, true) => {
             let id = call.present("customNamespaceId")?;
-            answer_bool(call.admitted()?.vouch(namespaces::exists(call.app, id))?)
+            answer_bool(call.admitted()?.vouch(sight.exists(id))?)
         }
         (false, false) => {
-            let labels = namespaces::all(call.app);
+            let labels = sight.all();
             let created = labels.iter().map(|(id, label)| (&**id, label));
             let list = if is_like_2 {
                 namespace::list_since_2x(Api::V2, created, count)

@@ -1,6 +1,6 @@
 //! Exchanges the keys for tokens that members lend each other, at a path that Nacos doesn't have.
 
-use crate::api::accounts;
+use crate::api::accounts::offers;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::wire::json;
@@ -12,6 +12,6 @@ pub(in crate::http) fn exchange(call: &Call<'_>) -> Result<Step> {
         return Err(Error::Refused("keys are only exchanged with the server identity".into()));
     }
     let offer = serde_json::from_slice(call.body).map_err(|_| Error::Input("the body is no offer of a key".into()))?;
-    accounts::accept_key(call.app, offer)?;
-    Step::json(json::to_vec(&accounts::offer_key(call.app)))
+    offers::accept(call.app, offer)?;
+    Step::json(json::to_vec(&offers::own(call.app)))
 }

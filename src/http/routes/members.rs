@@ -39,7 +39,7 @@ pub(super) fn members() -> Vec<Route> {
         post(relay::PATH, core::links::relay, PEER),
         post(survey::PATH, core::survey::answer, PEER),
         post(balance::PATH, loader::take_order, PEER),
-        post(accounts::KEYS_PATH, core::token_keys::exchange, PEER),
+        post(accounts::offers::PATH, core::token_keys::exchange, PEER),
         post("/v1/core/cluster/server/leave", core::cluster::leave, PEER_OR_ADMIN),
         post("/v1/core/cluster/switch/lookup", core::cluster::switch_lookup, PEER_OR_ADMIN),
         put("/v1/core/ops/log", core::ops::log, ADMIN),

@@ -3,7 +3,7 @@
 //! script can read at one member what it has just changed at another.
 
 use super::{answer, lacks, missing_parameter};
-use crate::api::namespaces;
+use crate::api::namespaces::{self, Sight};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::cs::search::slowly;
@@ -37,7 +37,8 @@ fn with_label(call: &Call<'_>, handler: impl FnOnce(LabelText) -> Result<Step>) 
 /// Handles `GET list`: answers with the public namespace and all that somebody has created.
 pub(in crate::http) fn list(call: &Call<'_>, api: Api) -> Result<Step> {
     slowly(call, move |app, admitted| {
-        let (labels, count) = (namespaces::all(app), namespaces::configuration_counts(app, admitted));
+        let sight = Sight::of(app, admitted);
+        let (labels, count) = (sight.all(), sight.configuration_counts());
         answer(&namespace::list_since_2x(api, labels.iter().map(|(id, label)| (&**id, label)), count))
     })
 }
@@ -47,12 +48,12 @@ pub(in crate::http) fn show(call: &Call<'_>, api: Api) -> Result<Step> {
     with_id(call, |id| {
         let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
         slowly(call, move |app, admitted| {
-            let label = namespaces::find(app, &id);
+            let sight = Sight::of(app, admitted);
+            let label = sight.find(&id);
             if label.is_none() && id != DEFAULT_NAMESPACE {
                 return Ok(Step::Answer(Reply::unknown_namespace(&format!("the namespace {id} doesn't exist"))));
             }
-            let (created, count) =
-                (label.as_ref().map(|label| (&*id, label)), namespaces::configuration_counts(app, admitted));
+            let (created, count) = (label.as_ref().map(|label| (&*id, label)), sight.configuration_counts());
             answer(&json::to_vec(&namespace::since_2x(api, created, count)))
         })
     })
@@ -63,7 +64,7 @@ pub(in crate::http) fn count(call: &Call<'_>) -> Result<Step> {
     with_id(call, |id| {
         let id = id.unwrap_or(DEFAULT_NAMESPACE).to_owned();
         slowly(call, move |app, admitted| {
-            answer(if admitted.vouch(namespaces::exists(app, &id))? { b"1" } else { b"0" })
+            answer(if admitted.vouch(Sight::of(app, admitted).exists(&id))? { b"1" } else { b"0" })
         })
     })
 }
@@ -73,7 +74,7 @@ pub(in crate::http) fn is_taken(call: &Call<'_>) -> Result<Step> {
     let Some(id) = call.params.raw(CUSTOM_ID) else { return Ok(missing_parameter(CUSTOM_ID)) };
     let id = id.trim().to_owned();
     slowly(call, move |app, admitted| {
-        answer(&json::to_vec(&(!id.is_empty() && admitted.vouch(namespaces::exists(app, &id))?)))
+        answer(&json::to_vec(&(!id.is_empty() && admitted.vouch(Sight::of(app, admitted).exists(&id))?)))
     })
 }
 

@@ -15,7 +15,7 @@ fn origin(from: &str) -> Origin {
 }
 
 fn client_after(origin: &Origin, lines: &[&str]) -> String {
-    origin.note_request(|| lines.iter().map(|line| line.as_bytes()));
+    origin.note_request(lines.iter().map(|_| FORWARDED_FOR), || lines.iter().map(|line| line.as_bytes()));
     origin.client().ip().to_canonical().to_string()
 }
 

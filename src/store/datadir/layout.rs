@@ -70,6 +70,7 @@ table! {
     TOKEN_KEY           = KEY_FILE,                 "node::accounts",             true,     true,  Other;
     TOKEN_LOANS         = "token.loans",            "node::token_keys",           true,     false, Other;
     AUTHENTICATION      = "authentication",         "api::accounts::lapse",       true,     false, Other;
+    LOGOUTS             = "logouts.json",           "api::accounts::logouts",     true,     false, Other;
     NEW_PASSWORD        = "new-password*",          "node::new_password",         false,    false, Other;
     RAFT_LOG            = raft!(""),                "store::raft_log",            false,    true,  Data;
     SNAPSHOT            = "snapshot",               "store::raft_log",            true,     false, Other;

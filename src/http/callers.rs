@@ -1,0 +1,49 @@
+//! Keeps out the requests that an [undecided](callers) node must not serve, and browsers under a foreign host name.
+
+use hyper::header::HeaderMap;
+use hyper::http::request::Parts;
+
+use super::reply::Reply;
+use super::routes::Route;
+use super::{availability, cors};
+use crate::api::App;
+use crate::api::admit::{Closed, Denial, callers};
+use crate::net::conn::Conn;
+use crate::net::proxy::Caller;
+
+/// Returns the refusal of a request for `route`, if its caller may not use this node at all.
+#[inline]
+pub(super) fn refuse(app: &App, route: &Route, head: &Parts, conn: &Conn) -> Option<Reply> {
+    if route.is_probe {
+        return None;
+    }
+    let (caller, path) = (conn.origin().caller(), head.uri.path());
+    if app.is_member() && is_of_members(app, route, head, conn) {
+        return None;
+    }
+    match callers::check(app, caller) {
+        Ok(()) if is_under_foreign_name(app, &head.headers) => {
+            Some(Reply::forbidden("browsers may only use the host names in nacre.http.allowed-hosts", path))
+        }
+        Ok(()) => None,
+        Err(Denial::Closed(Closed { status, obstacle })) => Some(Reply::closed(status.name(), obstacle)),
+        Err(denial) => Some(Reply::to_refused_caller(&denial.message(), path)),
+    }
+}
+
+/// Whether the rules for members judge this request. A proxy on the machine of a member makes nobody a member, and
+/// neither does a browser there.
+fn is_of_members(app: &App, route: &Route, head: &Parts, conn: &Conn) -> bool {
+    let has_identity = || app.auth.policy().identity.as_ref().is_some_and(|identity| identity.is_in(&head.headers));
+    let is_direct = || !matches!(conn.origin().caller(), Caller::Behind(_)) && !cors::is_of_browser(&head.headers);
+    (route.access.is_of_peers() || availability::is_from_member(app, head, Some(route), conn.peer().ip()))
+        && (is_direct() || has_identity())
+}
+
+#[inline]
+fn is_under_foreign_name(app: &App, headers: &HeaderMap) -> bool {
+    let is_restricted = app.callers.is_undecided() || app.live.has_hosts();
+    is_restricted
+        && cors::is_of_browser(headers)
+        && cors::names_foreign_host(&[&app.live.hosts(), &app.own_names[..]].concat(), headers)
+}
