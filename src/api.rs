@@ -32,6 +32,7 @@ pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod fitness;
 pub(crate) mod forwarding;
+mod health_checks;
 pub(crate) mod incidents;
 pub(crate) mod instances;
 pub(crate) mod inventory;

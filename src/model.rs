@@ -353,8 +353,8 @@ impl ServiceSettings {
     }
 }
 
-/// Clients get this text instead of the MySQL password of a health checker. If a client sends the text back as the
-/// password, the stored password is kept. (Nacos itself shows the password to everybody.)
+/// Clients get this text instead of a secret of a health checker. If a client sends the text back, the stored secret is
+/// kept. (Nacos itself shows the secrets to everybody.)
 pub(crate) const MASKED_PASSWORD: &str = "******";
 
 /// How nacre checks whether the persistent instances of a cluster are healthy.

@@ -8,6 +8,7 @@
 //! | preloading | a client's agreed change, while a cluster awaits `--preload` | The cluster would count as filled before it is. |
 //! | wide names | a new service with such a name | Every member must be able to keep it. |
 //! | disk space | a change that adds to instances or services | The next compaction must still fit. |
+//! | target | a new persistent instance | Its health check must not be turned against the node or a database. |
 //! | age | all but heartbeats, on a member that was paused | The sender may have gone elsewhere. An old heartbeat undoes nothing. |
 //!
 //! A registration calls [`kit`] before it has a command, because making one already has effects, such as a probe.
@@ -15,7 +16,7 @@
 //! it takes that lock, and then [`at_once`]. What the node does by itself, such as an expiry, passes no check.
 
 use super::configurations::preload;
-use super::{Admitted, App, age, room};
+use super::{Admitted, App, age, health_checks, room};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
 use crate::model::lifetime::Lifetime;
@@ -30,10 +31,13 @@ pub(super) fn kit(app: &App) -> Result<()> {
 /// Runs all checks of a command.
 pub(super) async fn all(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
     at_once(app, admitted, command)?;
+    if let Some(key) = health_checks::new_instance(app, command) {
+        Box::pin(health_checks::admit_instance(app, admitted, key)).await?;
+    }
     if command.is_observed() { Ok(()) } else { age::check(app, admitted).await }
 }
 
-/// Runs all checks but that of the age.
+/// Runs all checks but those of the target and the age.
 pub(super) fn at_once(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
     keep_lifetime(app, command);
     let wide_name = new_wide_name(app, command);

@@ -6,6 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::health_checks;
 use super::selection::Selection;
 use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
@@ -60,6 +61,7 @@ pub(crate) async fn update_cluster(
     settings: ClusterSettings,
 ) -> Result<()> {
     check_cluster_key(app, &key)?;
+    let settings = health_checks::admit_settings(app, admitted, &key, settings).await?;
     api::change(app, admitted, Command::UpdateCluster(key, settings)).await.map(drop)
 }
 

@@ -124,7 +124,7 @@ struct Checker {
     /// Checks that have to wait because the maximum number of checks (`in_flight`) is running. Each instance has at
     /// most one check here.
     waiting: VecDeque<Job>,
-    running: JoinSet<Option<Finding>>,
+    running: JoinSet<Result<Finding, Reason>>,
     reach: Arc<Reach>,
     handshakes: Arc<Handshakes>,
     counters: Arc<HealthCounters>,
@@ -149,7 +149,7 @@ impl Checker {
                     let (id, result) = done.unwrap_or_else(|error| {
                         tracing::error!(%error, "a health check has panicked");
                         // An answer that a parser can't take is no sign of health.
-                        (error.id(), Some(CheckResult::Fail.into()))
+                        (error.id(), Ok(CheckResult::Fail.into()))
                     });
                     self.finish(id, result);
                 }
@@ -178,11 +178,14 @@ impl Checker {
         }
     }
 
-    fn finish(&mut self, id: Id, finding: Option<Finding>) {
+    fn finish(&mut self, id: Id, finding: Result<Finding, Reason>) {
         let Some((number, kind)) = self.started.remove(&id) else { return };
-        let reason = finding.map_or(Some(Reason::NotAllowed), |finding| finding.reason);
+        let reason = finding.map_or_else(Some, |finding| finding.reason);
         self.schedule.explain(number, reason.map(|reason| FailedCheck { at_ms: date_ms(), reason }));
-        let Some(Finding { result, .. }) = finding else { return self.skip(number) };
+        let result = match finding {
+            Ok(finding) => finding.result,
+            Err(reason) => return self.skip(number, reason),
+        };
         self.counters.count_check(kind);
         tracing::debug!(target: "nacre::rt", number, ?result, ?reason, "a health check has ended");
         let is_silent = matches!(reason, Some(Reason::Timeout | Reason::Broken | Reason::BadAddress));
@@ -196,7 +199,11 @@ impl Checker {
     }
 
     /// Reports a check that was not allowed. The metrics count every such check, and the log names each instance once.
-    fn skip(&mut self, number: u64) {
+    fn skip(&mut self, number: u64, reason: Reason) {
+        let advice = match reason {
+            Reason::NotBound => "because it is newer than the MySQL password of its cluster; enter that again",
+            _ => "see nacre.health.allow-networks",
+        };
         self.counters.count_skipped_check();
         if let Some(key) = self.schedule.skip(number) {
             tracing::warn!(
@@ -204,24 +211,27 @@ impl Checker {
                 service = &*key.service.name,
                 ip = &*key.ip,
                 port = key.port,
-                "an instance is not checked and keeps its health, see nacre.health.allow-networks"
+                "an instance is not checked and keeps its health, {advice}"
             );
         }
     }
 }
 
-/// Runs one health check. Returns `None` if `reach` doesn't allow it.
-async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Option<Finding> {
+/// Runs one health check. The error says why it isn't allowed.
+async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Result<Finding, Reason> {
     let (ip, port) = (job.slot.ip(), job.slot.port());
     let settings = job.settings.as_deref();
+    if settings.is_some_and(|settings| !settings.may_check(ip, port)) {
+        return Err(Reason::NotBound);
+    }
     let check_port = match settings {
         Some(settings) if !settings.use_instance_port && job.kind != CheckType::Mysql => settings.check_port,
         _ => port,
     };
     let address = match target::address(ip, check_port, reach).await {
-        Ok(allowed) => allowed?,
-        Err(CheckResult::Unknown) => return Some(CheckResult::Unknown.into()),
-        Err(result) => return Some(Finding::new(result, Reason::BadAddress)),
+        Ok(allowed) => allowed.ok_or(Reason::NotAllowed)?,
+        Err(CheckResult::Unknown) => return Ok(CheckResult::Unknown.into()),
+        Err(result) => return Ok(Finding::new(result, Reason::BadAddress)),
     };
     let result = match (job.kind, settings.map(|settings| &settings.checker)) {
         (CheckType::Http, Some(HealthChecker::Http { path, headers, .. })) => {
@@ -233,7 +243,7 @@ async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Option<Find
         }
         _ => tcp::check(address).await.into(),
     };
-    Some(result)
+    Ok(result)
 }
 
 #[cfg(test)]

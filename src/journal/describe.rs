@@ -167,7 +167,8 @@ fn of_cluster(settings: &ClusterSettings) -> Summary {
             json!({ "checker": "MYSQL", "user": user, "password": pwd.as_deref().map(|pwd| trace_of(pwd) as u8), "cmd": cmd })
         }
     });
-    let (port, use_own, metadata) = (settings.check_port, settings.use_instance_port, pairs(&settings.metadata));
+    let shown = settings.shown_metadata();
+    let (port, use_own, metadata) = (settings.check_port, settings.use_instance_port, pairs(&shown));
     fields.extend(summary(json!({ "checkPort": port, "useInstancePort": use_own, "metadata": metadata })));
     fields
 }

@@ -1,5 +1,7 @@
 //! Says why the health check of a persistent instance has not succeeded.
 
+mod secrets;
+
 use serde::{Deserialize, Serialize};
 
 /// The latest health check of an instance, if it has not succeeded. Only the node that has run it knows it.
@@ -27,4 +29,6 @@ pub(crate) enum Reason {
     NoResources,
     /// The address is outside of the networks that the node may check.
     NotAllowed,
+    /// The cluster didn't have this address when its MySQL password was given.
+    NotBound,
 }

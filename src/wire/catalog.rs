@@ -4,7 +4,7 @@
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::checker::CheckerJson;
+use super::checker::{CheckerJson, ClusterMetadataJson};
 use super::instance::{FullInstance, Host};
 use super::json::{self, Array, Object};
 use super::metadata::MetadataJson;
@@ -52,7 +52,7 @@ struct ClusterJson<'a> {
     default_check_port: u16,
     #[serde(rename = "useIPPort4Check")]
     use_ip_port4_check: bool,
-    metadata: MetadataJson<'a>,
+    metadata: ClusterMetadataJson<'a>,
     sitegroup: &'static str,
     def_ckport: i32,
     empty: bool,
@@ -73,7 +73,7 @@ pub(crate) fn service<'a>(
         default_port: 80,
         default_check_port: 80,
         use_ip_port4_check: part.settings.use_instance_port,
-        metadata: MetadataJson(&part.settings.metadata),
+        metadata: ClusterMetadataJson(&part.settings),
         sitegroup: "",
         def_ckport: part.settings.check_port,
         empty: part.empty,

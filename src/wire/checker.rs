@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
 use super::lenient::{self, Lenient};
+use super::metadata::MetadataJson;
 use crate::error::{Error, Result};
-use crate::model::{HealthChecker, MASKED_PASSWORD};
+use crate::model::{ClusterSettings, HealthChecker};
 
 /// The JSON object of a health checker, for reading and for printing. It has the fields of all types of checkers.
 /// Fields that a type doesn't use are left out of the JSON.
@@ -31,8 +32,7 @@ pub(super) struct CheckerJson<'a> {
 }
 
 impl<'a> CheckerJson<'a> {
-    /// Creates the JSON object that clients get. It contains the type of the checker, and a mask instead of the MySQL
-    /// password. (Nacos shows the password to everybody, which is a bug.)
+    /// Creates the JSON object that clients get. It contains the type of the checker, and masks instead of its secrets.
     pub(super) fn shown(checker: &'a HealthChecker) -> Self {
         let checker_type = match checker {
             HealthChecker::Tcp => "TCP",
@@ -40,9 +40,11 @@ impl<'a> CheckerJson<'a> {
             HealthChecker::Mysql { .. } => "MYSQL",
             HealthChecker::None => "NONE",
         };
-        let settings = Self::without_type(checker);
-        let pwd = Lenient(settings.pwd.0.map(|_| MASKED_PASSWORD.into()));
-        Self { checker_type: Lenient(Some(checker_type.into())), pwd, ..settings }
+        let masked = checker.masked();
+        let CheckerJson { path, headers, pwd, .. } = CheckerJson::without_type(&masked);
+        let [path, headers, pwd] =
+            [path, headers, pwd].map(|text| Lenient(text.0.map(|text| text.into_owned().into())));
+        Self { checker_type: Lenient(Some(checker_type.into())), path, headers, pwd, ..Self::without_type(checker) }
     }
 
     /// Creates a JSON object with the settings of a health checker, from which the checksum of a service is computed.
@@ -62,6 +64,15 @@ impl<'a> CheckerJson<'a> {
                 Self { user: optional(user), pwd: optional(pwd), cmd: optional(cmd), ..Self::default() }
             }
         }
+    }
+}
+
+/// Prints the metadata of a cluster, without what only its checks need.
+pub(super) struct ClusterMetadataJson<'a>(pub(super) &'a ClusterSettings);
+
+impl Serialize for ClusterMetadataJson<'_> {
+    fn serialize<S: serde::Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        MetadataJson(&self.0.shown_metadata()).serialize(out)
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::checker::CheckerJson;
+use super::checker::{CheckerJson, ClusterMetadataJson};
 use super::clients::Metrics;
 use super::json;
 use super::metadata::MetadataJson;
@@ -114,7 +114,7 @@ pub(crate) fn catalog_service(
         default_check_port: i32,
         #[serde(rename = "useIPPort4Check")]
         use_instance_port: bool,
-        metadata: MetadataJson<'a>,
+        metadata: ClusterMetadataJson<'a>,
     }
     let clusters = clusters.iter().map(|(name, settings)| Cluster {
         service_name: &key.name,
@@ -123,7 +123,7 @@ pub(crate) fn catalog_service(
         default_port: 80,
         default_check_port: settings.check_port,
         use_instance_port: settings.use_instance_port,
-        metadata: MetadataJson(&settings.metadata),
+        metadata: ClusterMetadataJson(settings),
     });
     let service = Service {
         name: key.plain_name(),

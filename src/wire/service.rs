@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::checker::CheckerJson;
+use super::checker::{CheckerJson, ClusterMetadataJson};
 use super::json::{self, Array, Object};
 use super::lenient::{self, Lenient};
 use super::metadata::MetadataJson;
@@ -56,12 +56,12 @@ fn detail_with<'a>(
     struct Cluster<'a> {
         name: &'a str,
         health_checker: CheckerJson<'a>,
-        metadata: MetadataJson<'a>,
+        metadata: ClusterMetadataJson<'a>,
     }
     let clusters = clusters.into_iter().map(|(name, settings)| Cluster {
         name,
         health_checker: CheckerJson::shown(&settings.checker),
-        metadata: MetadataJson(&settings.metadata),
+        metadata: ClusterMetadataJson(settings),
     });
     json::to_vec(&Service {
         name: key.plain_name(),

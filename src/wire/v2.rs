@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Serialize, Serializer};
 
-use super::checker::CheckerJson;
+use super::checker::{CheckerJson, ClusterMetadataJson};
 use super::instance::Host;
 use super::json::{self, Array};
 use super::metadata::MetadataJson;
@@ -141,7 +141,7 @@ struct ClusterJson<'a> {
     healthy_check_port: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     use_instance_port_for_check: Option<bool>,
-    metadata: MetadataJson<'a>,
+    metadata: ClusterMetadataJson<'a>,
     hosts: Option<Vec<HostJson<'a>>>,
 }
 
@@ -161,7 +161,7 @@ impl<'a> ServiceJson<'a> {
                 health_checker: CheckerJson::shown(&settings.checker),
                 healthy_check_port: is_v3.then_some(settings.check_port),
                 use_instance_port_for_check: is_v3.then_some(settings.use_instance_port),
-                metadata: MetadataJson(&settings.metadata),
+                metadata: ClusterMetadataJson(settings),
                 hosts: None,
             };
             (name, cluster)

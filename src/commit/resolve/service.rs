@@ -112,8 +112,8 @@ pub(super) fn update_cluster(visible: Visible<'_>, key: &ClusterKey, settings: &
     Resolved::rows(rows)
 }
 
-/// Clients that read the settings get the text `******` instead of the MySQL password. They may send this text back
-/// when they change another setting. This function then replaces it by the stored password.
+/// Replaces the mask of a MySQL password by the stored password. Only the Raft entries of 0.7.0 and earlier have one, and
+/// all members must apply them alike.
 fn unmask(checker: &mut HealthChecker, before: Option<&ClusterSettings>) -> Result<()> {
     let HealthChecker::Mysql { pwd, .. } = checker else { return Ok(()) };
     if pwd.as_deref() != Some(MASKED_PASSWORD) {

@@ -48,6 +48,7 @@ fn explain(words: &Words, reason: Reason) -> String {
         Reason::MysqlError(code) => fill(words.check_mysql_error, &[&code]),
         Reason::MysqlReadOnly => words.check_read_only.into(),
         Reason::NoResources => words.check_no_resources.into(),
+        Reason::NotBound => words.check_not_bound.into(),
         Reason::NotAllowed => words.check_not_allowed.into(),
     }
 }

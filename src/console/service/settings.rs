@@ -11,7 +11,7 @@ use crate::console::table::paginate;
 use crate::console::view::View;
 use crate::console::widgets::number;
 use crate::console::words::fill;
-use crate::model::{ClusterSettings, HealthChecker, MASKED_PASSWORD, Metadata, Selector, ServiceSettings, minimum};
+use crate::model::{ClusterSettings, HealthChecker, Metadata, Selector, ServiceSettings, minimum};
 use crate::wire::selector;
 
 pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
@@ -39,7 +39,8 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
         }
         @if view.may_write() { (service_dialog(view, service, &settings)) }
         @for (number, cluster) in shown.iter().enumerate() {
-            @let settings = cluster.settings.clone().unwrap_or_default();
+            @let stored = cluster.settings.clone().unwrap_or_default();
+            @let settings = ClusterSettings { checker: stored.checker.masked(), metadata: stored.shown_metadata(), ..*stored };
             (cluster_card(view, service, &cluster.name, &settings, &format!("cluster-{number}")))
         }
         @if shown.len() < clusters.len() { section.card { footer { (footer) } } }
@@ -93,7 +94,7 @@ fn cluster_card(view: &View, service: &Service, name: &str, settings: &ClusterSe
     }
 }
 
-/// The settings of a health checker as values of form fields. Fields that the checker doesn't have are empty.
+/// The masked settings of a health checker as values of form fields. Fields that the checker doesn't have are empty.
 #[derive(Default)]
 struct CheckFields<'a> {
     kind: &'a str,
@@ -115,8 +116,7 @@ impl<'a> CheckFields<'a> {
             HealthChecker::Mysql { user, pwd, cmd } => Self {
                 kind: "MYSQL",
                 user: user.as_deref().unwrap_or_default(),
-                // When the API receives this placeholder as the password, it keeps the stored password.
-                password: if pwd.is_some() { MASKED_PASSWORD } else { "" },
+                password: pwd.as_deref().unwrap_or_default(),
                 command: cmd.as_deref().unwrap_or_default(),
                 ..Self::default()
             },

@@ -1,0 +1,131 @@
+//! Keeps callers from turning the health checks of persistent instances against the node or a database.
+//!
+//! A check connects to an address and sends a text that a caller has chosen. An address is *inner* if only the node's
+//! machine can reach it, as with loopback or the metadata service of a cloud. Only a caller on that machine or an
+//! administrator may aim a check there. If `nacre.health.allow-networks` is set, that list decides instead.
+//!
+//! The rule applies to a change, so stored instances keep their checks. A host name is looked up at that time.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
+
+use super::admit::callers;
+use super::{Admitted, App, accounts};
+use crate::error::{Error, Result};
+use crate::model::address::{bare, ip_of};
+use crate::model::command::Command;
+use crate::model::{ClusterKey, ClusterSettings, HealthChecker, InstanceKey};
+use crate::net::proxy::Caller;
+
+/// A client waits 3 s for its answer.
+const LOOKUP_LIMIT: Duration = Duration::from_millis(1_500);
+
+/// Returns the settings of a cluster, and the hosts and ports of its persistent instances.
+fn stored(app: &App, key: &ClusterKey) -> (ClusterSettings, Vec<(String, i32)>) {
+    let Some(service) = app.registry.find_service(&key.service) else { return Default::default() };
+    let settings = service.cluster(&key.name).and_then(|cluster| cluster.settings).unwrap_or_default();
+    let slots = service.slots().into_iter().filter(|slot| !slot.is_ephemeral() && *slot.cluster() == key.name);
+    (ClusterSettings::clone(&settings), slots.map(|slot| (slot.ip().to_owned(), slot.port())).collect())
+}
+
+/// Returns the settings that are to be stored for those that a caller has `sent`.
+pub(super) async fn admit_settings(
+    app: &App,
+    admitted: &Admitted,
+    key: &ClusterKey,
+    sent: ClusterSettings,
+) -> Result<ClusterSettings> {
+    let (before, instances) = stored(app, key);
+    let settings = sent.completed(&before, &instances).map_err(Error::Input)?;
+    let port = |one: &ClusterSettings| if one.use_instance_port { None } else { Some(one.check_port) };
+    let is_same = settings.checker == before.checker && port(&settings) == port(&before);
+    if !is_same && settings.checker != HealthChecker::None {
+        check_hosts(app, admitted, instances.iter().map(|(host, _)| &**host).collect()).await?;
+    }
+    Ok(settings)
+}
+
+/// Returns the persistent instance that `command` may add.
+pub(super) fn new_instance<'c>(app: &App, command: &'c Command) -> Option<&'c InstanceKey> {
+    let (Command::Register(key, _) | Command::Replace(key, ..)) = command else { return None };
+    Some(key).filter(|key| !key.ephemeral && app.registry.find(key).is_none())
+}
+
+/// Fails if the caller may not have this new instance checked. A MySQL password of an earlier release is bound first, so
+/// that it is not sent to the new address.
+pub(super) async fn admit_instance(app: &App, admitted: &Admitted, key: &InstanceKey) -> Result<()> {
+    let cluster = app.registry.find_service(&key.service).and_then(|service| service.cluster(&key.cluster));
+    let settings = cluster.and_then(|cluster| cluster.settings).unwrap_or_default();
+    if settings.checker != HealthChecker::None {
+        check_hosts(app, admitted, BTreeSet::from([&*key.ip])).await?;
+    }
+    if settings.has_unbound_password() {
+        let key = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
+        let (settings, instances) = stored(app, &key);
+        let bound = settings.clone().completed(&settings, &instances).map_err(Error::Input)?;
+        app.run(Command::UpdateCluster(key, bound)).await?;
+    }
+    Ok(())
+}
+
+async fn check_hosts(app: &App, admitted: &Admitted, hosts: BTreeSet<&str>) -> Result<()> {
+    if !app.allowed_networks.is_empty() || may_aim_inwards(app, admitted) {
+        return Ok(());
+    }
+    let inner = join_all(hosts.iter().map(|host| leads_inwards(host))).await;
+    match hosts.iter().zip(inner).find(|(_, is_inner)| *is_inner) {
+        Some((host, _)) => Err(Error::Input(format!(
+            "the health check of {host} would reach the server's own loopback or a link-local address; from another \
+             machine, that needs an administrator, the checker NONE, or the address in nacre.health.allow-networks"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn may_aim_inwards(app: &App, admitted: &Admitted) -> bool {
+    let is_admin = admitted.user().is_some_and(|user| accounts::is_administrator(app, user));
+    let is_local = |caller| callers::is_local(app, caller);
+    match admitted.forwarded() {
+        // The member's own rights don't count, and its client may have come over its loopback.
+        Some(_) => is_admin || is_local(admitted.caller()) && admitted.address().map(Caller::At).is_some_and(is_local),
+        None => is_admin || admitted.is_member() || is_local(admitted.caller()),
+    }
+}
+
+async fn leads_inwards(host: &str) -> bool {
+    if let Some(ip) = ip_of(host) {
+        return is_inner(ip);
+    }
+    let Ok(Ok(mut found)) = timeout(LOOKUP_LIMIT, lookup_host((bare(host), 0))).await else { return false };
+    found.any(|address| is_inner(address.ip()))
+}
+
+fn is_inner(ip: IpAddr) -> bool {
+    // A connection to the unspecified address goes to loopback.
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_unicast_link_local(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn every_spelling_of_an_inner_address_counts() {
+        for host in
+            "127.0.0.9 0.0.0.0 [::1] :: ::ffff:127.0.0.1 localhost 127.1 2130706433 169.254.0.9 fe80::1%lo".split(' ')
+        {
+            assert!(leads_inwards(host).await, "{host}");
+        }
+        for host in ["10.0.0.1", "fd00::1", "nowhere..invalid"] {
+            assert!(!leads_inwards(host).await, "{host}");
+        }
+    }
+}
