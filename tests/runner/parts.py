@@ -53,6 +53,8 @@ WEIGHTS = {
     "interop spring-*": 1,
     "kits jar": 1,
     "proxies *": 1,
+    "upgrade identity": 1,
+    "upgrade remote-*": 1,
 }
 # Clippy comes last, because it is the one that can use several cores when the tests have ended.
 LINTERS = ["rustfmt", "promtool", "shellcheck", "ruff", "eslint", "mypy", "checkstyle", "rustdoc", "clippy"]
@@ -72,7 +74,7 @@ def items(part: str) -> list[str]:
     if part == "containers":
         return sorted(file.stem.removeprefix("test_") for file in Path("tests/containers").glob("test_*.py"))
     if part == "upgrade":
-        return ["cluster", "single", "scripts"]
+        return ["cluster", "single", "scripts", "identity", "remote-undecided", "remote-property", "remote-variable"]
     return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others", "rust", "crates"]}[part]
 
 

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import random
+import signal
 import socket
 import subprocess
 import tempfile
@@ -72,13 +73,23 @@ class Node:
         self.port = port
         self.process = None
         self.token = None
+        # The variables of the next start. The node gets none of its settings from the environment of the test.
+        self.variables = {}
         (home / "conf").mkdir(parents=True)
-        (home / "conf/application.properties").write_text(properties)
+        self.configure(properties)
+
+    def configure(self, properties):
+        (self.home / "conf/application.properties").write_text(properties)
+
+    def reload(self, properties):
+        """Replaces the properties and sends SIGHUP. It doesn't wait for the effect."""
+        self.configure(properties)
+        self.process.send_signal(signal.SIGHUP)
 
     def spawn(self, program):
         variables = {name: value for name, value in os.environ.items() if not name.startswith(("NACRE_", "NACOS_"))}
         place = ["--port", str(self.port), "--bind", self.address, "--ip", self.address]
-        self.run([program, "--home", ".", *place], variables)
+        self.run([program, "--home", ".", *place], {**variables, **self.variables})
 
     def run(self, command, variables=None):
         with self.log.open("a") as log:
@@ -138,13 +149,13 @@ class Node:
 
 
 @contextlib.contextmanager
-def temporary_nodes(ports, properties):
+def temporary_nodes(ports, properties, address="127.0.0.1"):
     """Yields nodes that don't run yet, and kills them at the end. Several nodes form a cluster."""
     with tempfile.TemporaryDirectory() as folder:
-        nodes = [Node(Path(folder, f"node{number}"), port, properties) for number, port in enumerate(ports)]
+        nodes = [Node(Path(folder, f"node{number}"), port, properties, address) for number, port in enumerate(ports)]
         if len(nodes) > 1:
             for node in nodes:
-                (node.home / "conf/cluster.conf").write_text("".join(f"127.0.0.1:{port}\n" for port in ports))
+                (node.home / "conf/cluster.conf").write_text("".join(f"{address}:{port}\n" for port in ports))
         try:
             yield nodes
         except Exception:

@@ -7,6 +7,10 @@ The releases are the oldest, the latest, and the last one with a lower format le
               release are replaced one by one. Those of an earlier release are all killed, and then replaced.
     scripts   The scripts of users run with each release that has their commands, and with the current program.
               Their results and exit codes must be the same. This needs no Java.
+    identity  Three members of 0.7.0 with authentication but no server identity are replaced one by one, and get one.
+    remote-property, remote-variable, remote-undecided
+              A node of 0.7.0 has Java and Python clients on other machines. It is upgraded with one of the two settings
+              that let them in, or with none. These need root.
     large     A folder with many instances is opened, and time and memory are printed. It only runs if it is named.
 
 The earlier programs are built from the git history and kept in ~/.cache/nacre-tests/. Without that history, the tests
@@ -26,8 +30,10 @@ from functools import partial
 from pathlib import Path
 
 import cluster
+import identity
 import java
 import large
+import remote
 import scripts
 from nodes import that
 from programs import ROOT, TARGET, NoHistory, releases
@@ -52,7 +58,7 @@ def outcome(test, release, program):
     except NoHistory as error:
         print(f"   {error}")
         return "SKIP"
-    except java.NoJava as error:
+    except (java.NoJava, remote.NoMachines) as error:
         print(f"   {error}")
         return "FAIL" if os.environ.get("CI") == "true" else "SKIP"
     except Exception:
@@ -77,16 +83,17 @@ def usual_releases():
 
 def releases_for(test, chosen):
     """Returns the releases that a test runs with. `chosen` has the one that the user has named, if any."""
+    if test == "identity" or test in remote.TESTS:
+        return [release for release in chosen or releases() if release.commit == remote.RELEASE]
     if test == "scripts":
         return [release for release in chosen or releases() if scripts.scripts_of(release)]
     return chosen or usual_releases()
 
 
 def prepare(chosen):
-    for version in (java.HTTP_VERSION, java.GRPC_VERSION):
-        java.class_path(version)
+    remote.prepare()
     subprocess.run(["bash", ROOT / "tests/interop/run", "--prepare", f"java-{java.HTTP_VERSION}"], check=True)
-    for release in releases_for("cluster", chosen) + releases_for("scripts", chosen):
+    for release in releases_for("cluster", chosen) + releases_for("scripts", chosen) + releases_for("identity", chosen):
         release.program()
 
 
@@ -99,13 +106,14 @@ def main():
     parser.add_argument("--release", choices=known, help="test this release instead")
     parser.add_argument("--instances", type=int, default=1_000_000, help="for `large` (default: %(default)s)")
     parser.add_argument("--prepare", action="store_true", help="only build the earlier programs and the clients")
-    parser.add_argument("tests", nargs="*", default=["single", "cluster", "scripts"], metavar="TEST")
+    tests = {"single": upgrade_single, "cluster": cluster.upgrade, "scripts": scripts.compare}
+    tests |= {"identity": identity.upgrade, **remote.TESTS}
+    parser.add_argument("tests", nargs="*", default=list(tests), metavar="TEST")
     flags = parser.parse_args()
     chosen = [known[flags.release]] if flags.release else []
     if flags.prepare:
         prepare(chosen)
         return 0
-    tests = {"single": upgrade_single, "cluster": cluster.upgrade, "scripts": scripts.compare}
     tests["large"] = partial(large.upgrade, flags.instances)
     if not set(flags.tests) <= set(tests):
         parser.error(f"the tests are {', '.join(tests)}")

@@ -11,7 +11,8 @@ from nacos import NacosClient
 @functools.cache
 def client_of(port, namespace):
     home = os.path.expanduser("~/configs")
-    client = NacosClient(f"127.0.0.1:{port}", namespace=namespace or None, logDir=home)
+    host = os.environ.get("INTEROP_SERVER_HOST", "127.0.0.1")
+    client = NacosClient(f"{host}:{port}", namespace=namespace or None, logDir=home)
     # The default folders lie below the working directory.
     client.set_options(snapshot_base=f"{home}/snapshot", failover_base=f"{home}/failover", default_timeout=10)
     return client

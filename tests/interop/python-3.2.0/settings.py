@@ -1,4 +1,7 @@
-"""The settings that a story gives to the clients through variables. See tests/interop/witness/one_port.py."""
+"""The settings that a story gives to the clients through variables. See tests/interop/witness/one_port.py.
+
+INTEROP_SERVER_HOST names the server's host, if that is not 127.0.0.1.
+"""
 
 import os
 
@@ -7,7 +10,7 @@ from v2.nacos import ClientConfigBuilder, GRPCConfig, TLSConfig
 
 def settings_for(port, home):
     settings = ClientConfigBuilder().cache_dir(home).log_dir(home)
-    address = f"127.0.0.1:{port}"
+    address = f"{os.environ.get('INTEROP_SERVER_HOST', '127.0.0.1')}:{port}"
     if password := os.environ.get("NACRE_AUTH_ADMIN_PASSWORD"):
         settings.username("nacos").password(password)
     if os.environ.get("INTEROP_ONE_PORT"):
