@@ -14,15 +14,18 @@ export const NARROW = { width: 390, height: 800 };
 
 const LOCALES = { en: "en-US", zh: "zh-CN" };
 
-export function openBrowser() {
+/** Starts a browser in which the host names `localNames` point to this machine. */
+export function openBrowser(localNames = []) {
+  const rules = localNames.map((name) => `MAP ${name} 127.0.0.1`);
   // Chromium calls its vendor's services in the background, unless it can't resolve their names.
-  const args = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost"];
+  rules.push("MAP * ~NOTFOUND", "EXCLUDE 127.*", "EXCLUDE localhost");
+  const args = [`--host-resolver-rules=${rules.join(", ")}`];
   return chromium.launch({ executablePath: process.env.CHROMIUM, args });
 }
 
 /** Opens a tab for a new user with these preferences. `tab.complaints` collects the errors that the browser reports. */
-export async function openTab(browser, { language = "en", theme = "light", viewport = WIDE, timeZone } = {}) {
-  const user = await browser.newContext({ locale: LOCALES[language], colorScheme: theme, viewport, timezoneId: timeZone });
+export async function openTab(browser, { language = "en", theme = "light", viewport = WIDE, timeZone, userAgent } = {}) {
+  const user = await browser.newContext({ locale: LOCALES[language], colorScheme: theme, viewport, timezoneId: timeZone, userAgent });
   const tab = await user.newPage();
   tab.complaints = [];
   const complain = (text) => tab.complaints.push(text);
