@@ -16,6 +16,7 @@ from pathlib import Path
 from statistics import median
 from urllib.request import ProxyHandler, build_opener
 
+NETWORK = "192.0.2.0/24"
 SERVER = "192.0.2.1"
 # The first machine stays up, because servers and clients treat a service without a healthy instance specially.
 MACHINES = [f"192.0.2.{number}" for number in range(10, 18)]
@@ -77,7 +78,8 @@ def measure(lists: Iterator[list[str]]) -> list[float]:
 
 def main(classpath: str, command: list[str]) -> None:
     make_network()
-    subprocess.Popen(command, stdout=subprocess.DEVNULL)
+    # Without this variable, nacre only serves its own machine. Nacos ignores it.
+    subprocess.Popen(command, env={**os.environ, "NACRE_AUTH_ANONYMOUS_FROM": NETWORK}, stdout=subprocess.DEVNULL)
     wait_for_server()
     home = tempfile.mkdtemp(dir="/run")
     source = Path(__file__).with_suffix("") / "Application.java"
