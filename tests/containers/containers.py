@@ -14,6 +14,7 @@ import programs
 from programs import CACHE
 from shell import ROOT, run
 from test_manifest import RELEASE
+from test_package import RELEASE_0_7_0
 
 HERE = Path(__file__).resolve().parent
 ITEMS = sorted(file.stem.removeprefix("test_") for file in HERE.glob("test_*.py"))
@@ -27,7 +28,7 @@ ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc
 
 def obstacle():
     """Returns why the tests can't run on this machine, if they can't."""
-    needed = ["unshare", "ip", "buildah", "debootstrap", "openssl", "promtool", "docker-registry"]
+    needed = ["unshare", "ip", "buildah", "debootstrap", "openssl", "promtool", "docker-registry", "systemd-nspawn"]
     for program in needed if (TOOLS / "installed").exists() else [*needed, "micromamba"]:
         if not shutil.which(program):
             return f"{program} is missing"
@@ -45,6 +46,8 @@ def prepare(items):
     image.prepare()
     if "manifest" in items:
         RELEASE.program()
+    if "package" in items:
+        RELEASE_0_7_0.program()
 
 
 def run_item(item, program):

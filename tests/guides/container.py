@@ -1,5 +1,6 @@
 """A Debian container in which systemd is running, for the commands that install nacre as a service."""
 
+import fcntl
 import os
 import pathlib
 import signal
@@ -28,6 +29,9 @@ class Container:
         self.log = open(folder / "terminal.log", "ab")
         subprocess.run(["cp", "--archive", system, self.root], check=True)
         self.folder = folder
+        # Two containers would share their control groups, and stop each other's services.
+        self.turn = os.open(system, os.O_RDONLY)
+        fcntl.flock(self.turn, fcntl.LOCK_EX)
         try:
             self.boot()
         except Failure as failure:
@@ -94,3 +98,4 @@ class Container:
             except subprocess.TimeoutExpired:
                 self.process.kill()
                 self.process.wait()
+        os.close(self.turn)

@@ -1,0 +1,227 @@
+"""Upgrades the Debian package from 0.7.0, in a container with systemd. The test's own network is the other machine.
+
+cargo-deb would need a build of each release. So `dpkg-deb` packs the assets and scripts that Cargo.toml names.
+"""
+
+import os
+import runpy
+import shutil
+import socket
+import tempfile
+import unittest
+from pathlib import Path
+
+import programs
+import tomllib
+from shell import ROOT, eventually, run
+
+RELEASE_0_7_0 = programs.Release("59e1c34", 5)
+NODE, OTHER = "192.0.2.10", "192.0.2.20"
+# cargo-deb adds these commands, and some that enable the unit. They restart the node after a stopped upgrade too.
+OF_CARGO_DEB = {
+    "postinst": """systemctl daemon-reload
+        if [ -n "$2" ]; then action=restart; else action=start; systemctl enable nacre; fi
+        deb-systemd-invoke $action nacre.service || true""",
+    "prerm": """if [ "$1" = remove ]; then deb-systemd-invoke stop nacre.service; fi""",
+}
+INSTALL = "dpkg --install --force-confold"
+PASSWORD = "NACRE_AUTH_ADMIN_PASSWORD=correct-horse-battery"
+IDENTITY = "NACOS_CORE_AUTH_SERVER_IDENTITY_KEY=nacre-node NACOS_CORE_AUTH_SERVER_IDENTITY_VALUE=0123456789abcdef"
+TOKEN_KEY = "NACOS_CORE_AUTH_DEFAULT_TOKEN_SECRET_KEY=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gdGVzdHMgb2YgcGFja2FnZXMu"
+LIST = "ns/instance/list?serviceName=orders"
+
+
+def pack(source, program, package):
+    """Packs the program with the files of a source tree."""
+    manifest = tomllib.loads((source / "Cargo.toml").read_text())["package"]
+    deb, root = manifest["metadata"]["deb"], Path(tempfile.mkdtemp(), "root")
+    (root / "DEBIAN").mkdir(parents=True)
+    for file, folder, mode in [*deb["assets"], ("conf/nacre.service", "lib/systemd/system/", "644")]:
+        origin = program if file.startswith("target/") else source / file
+        run("install", "-D", f"--mode={mode}", origin, root / folder / Path(file).name)
+    for name in ("preinst", "postinst", "prerm", "postrm"):
+        own = source / deb["maintainer-scripts"] / name
+        text = own.read_text() if own.exists() else "#!/bin/sh\nset -e\n#DEBHELPER#\n"
+        assert "#DEBHELPER#" in text, f"cargo-deb would refuse {own}"
+        (root / "DEBIAN" / name).write_text(text.replace("#DEBHELPER#", OF_CARGO_DEB.get(name, "")))
+        (root / "DEBIAN" / name).chmod(0o755)
+    (root / "DEBIAN/conffiles").write_text("".join(f"{file}\n" for file in deb["conf-files"]))
+    fields = f"Package: nacre\nVersion: {manifest['version']}-1\nArchitecture: all\nMaintainer: -\nDescription: -\n"
+    (root / "DEBIAN/control").write_text(fields)
+    run("dpkg-deb", "--build", "-Znone", root, package)
+    shutil.rmtree(root)
+
+
+def call(method, path):
+    """Sends a request from the other machine, and returns its status. The node closes the connection first."""
+    with socket.create_connection((NODE, 8848), 10) as connection:
+        connection.sendall(f"{method} /nacos/v1/{path} HTTP/1.1\r\nHost: {NODE}\r\nConnection: close\r\n\r\n".encode())
+        return int(connection.makefile("rb").read().split()[1])
+
+
+class Package(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(tempfile.mkdtemp())
+        old = RELEASE_0_7_0
+        run("git", "-c", "safe.directory=*", "archive", f"--output={folder}/tar", old.commit, "conf", "Cargo.toml")
+        run("tar", "--extract", f"--file={folder}/tar", f"--directory={folder}")
+        pack(folder, old.program(), folder / "old.deb")
+        pack(ROOT, os.environ["SERVER_BIN"], folder / "new.deb")
+        run("mount", "-t", "tmpfs", "run", "/run")
+        system = Path(run("bash", "tests/runner/debian").strip())
+        cls.machine = runpy.run_path(ROOT / "tests/guides/container.py")["Container"](folder, system)
+        cls.addClassCleanup(cls.machine.close)
+        run("ip", *f"link add other up type veth peer name eth0 netns {cls.machine.leader()}".split())
+        run("ip", "addr", "add", f"{OTHER}/24", "dev", "other")
+        inside = ["nsenter", f"--target={cls.machine.leader()}", "--net", "ip", "-batch", "-"]
+        run(*inside, input=f"link set eth0 up\naddr add {NODE}/24 dev eth0")
+
+    def sh(self, script):
+        code, output = self.machine.run(script)
+        self.assertEqual(code, 0, f"{script}\n{output}\n{self.machine.run('journalctl -u nacre -n 15')[1]}")
+        return output
+
+    def tearDown(self):
+        self.sh("""dpkg --purge nacre; systemctl reset-failed
+            rm -rf /etc/nacre /etc/default/nacre /etc/systemd/system/nacre.service.d /var/lib/{,private/}nacre""")
+
+    def install_old(self, variables="", peer=None):
+        self.add(variables)
+        if peer:
+            self.sh(f"mkdir /etc/nacre; printf '%s\\n' {NODE}:8848 {peer} > /etc/nacre/cluster.conf")
+        self.sh(f"{INSTALL} old.deb; systemctl is-active nacre")
+
+    def add(self, variables):
+        self.sh(f"printf '%s\\n' {variables} >> /etc/default/nacre")
+
+    def connect(self, port=8848):
+        self.addCleanup(socket.create_connection((NODE, port), 10).close)
+
+    def check_stopped(self, reason):
+        """Checks that the upgrade names the reason, and leaves the old package and its process as they were."""
+        state = "dpkg-query --show --showformat='${Status} ${Version}' nacre; systemctl show -p MainPID nacre"
+        before = self.sh(state)
+        code, output = self.machine.run(f"{INSTALL} new.deb")
+        self.assertNotEqual(code, 0, output)
+        self.assertRegex(output, f"(?s){reason}")
+        self.assertEqual(self.sh(state), before)
+        self.sh("test ! -e /usr/sbin/policy-rc.d")
+
+    def check_upgraded(self):
+        self.sh(f"{INSTALL} new.deb; systemctl is-active nacre")
+        self.assertNotIn("0.7.0", self.sh("/proc/$(systemctl show --value -p MainPID nacre)/exe -V"))
+
+    def test_a_connected_client_on_another_machine_needs_its_network(self):
+        self.install_old("NACRE_AUTH_ANONYMOUS_FROM=")
+        self.connect(9848)
+        self.check_stopped(rf"clients on other machines \({OTHER}\).*NACRE_AUTH_ANONYMOUS_FROM=")
+        self.add("NACRE_AUTH_ANONYMOUS_FROM=192.0.2.0/24")
+        self.check_upgraded()
+        self.assertEqual(call("GET", LIST), 200)
+
+    def test_a_client_without_a_lasting_connection_is_found_by_its_instance(self):
+        self.install_old()
+        self.assertEqual(call("POST", f"ns/instance?serviceName=orders&ip={OTHER}&port=80"), 200)
+        self.check_stopped("clients on other machines")
+        self.sh("echo nacos.core.auth.enabled=false >> /etc/nacre/application.properties")
+        self.check_upgraded()
+        self.assertEqual(call("GET", LIST), 200)
+
+    def test_local_clients_and_health_probes_need_no_step(self):
+        self.install_old()
+        self.assertEqual(call("GET", "console/health/readiness"), 200)
+        self.sh("curl -X POST '127.0.0.1:8848/nacos/v1/ns/instance?serviceName=orders&ip=192.0.2.30&port=80'")
+        self.sh(f"exec 3<>/dev/tcp/127.0.0.2/8848 4<>/dev/tcp/{NODE}/9848 5<>/dev/tcp/::1/8848; {INSTALL} new.deb")
+        self.assertEqual(call("GET", LIST), 403)
+
+    def test_a_decision_counts_in_each_place(self):
+        drop_in = "mkdir -p /etc/systemd/system/nacre.service.d; cd $_; printf '%s\\n' [Service]"
+        for decision in [
+            f"{drop_in} 'Environment=\"A=b c\" NACOS_AUTH_ENABLE=false' > own.conf",
+            f"{drop_in} ExecStart= 'ExecStart=nacre --home /var/lib/nacre --auth' > own.conf",
+            f"{drop_in} EnvironmentFile=/run/own > own.conf; echo NACRE_AUTH_ANONYMOUS_FROM=10.0.0.0/8 > /run/own",
+            "printf 'NACOS_AUTH_%s_ENABLE=true\\n' CONSOLE ADMIN > /etc/default/nacre",
+        ]:
+            with self.subTest(decision):
+                self.tearDown()
+                self.install_old()
+                self.connect()
+                self.sh(decision)
+                self.check_upgraded()
+
+    def test_a_check_that_cannot_be_made_does_not_stop_the_upgrade(self):
+        self.install_old()
+        self.connect()
+        # The old binary refuses this property, so it prints no settings.
+        self.sh("echo nacre.auth.anonymous-from=192.0.2.0/24 >> /etc/nacre/application.properties")
+        self.check_upgraded()
+        self.assertEqual(call("GET", LIST), 200)
+
+    def test_authentication_that_got_lost_needs_a_decision(self):
+        self.install_old(f"NACOS_AUTH_ENABLE=true {PASSWORD}")
+        self.sh(": > /etc/default/nacre; systemctl restart nacre")
+        self.connect()
+        self.check_stopped("has had authentication")
+        self.add("NACOS_CORE_AUTH_ENABLED=false")
+        self.check_upgraded()
+        self.assertEqual(call("GET", LIST), 200)
+
+    def test_an_undecided_member_needs_a_step_if_a_peer_is_on_another_machine(self):
+        self.install_old(peer=f"{OTHER}:8848")
+        self.check_stopped(rf"peers on other machines \({OTHER}:8848\)")
+        self.add("NACRE_AUTH_ANONYMOUS_FROM=192.0.2.0/24")
+        self.check_upgraded()
+        self.tearDown()
+        self.install_old(peer=f"{NODE}:8850")
+        self.check_upgraded()
+
+    def test_a_member_with_authentication_needs_an_identity(self):
+        self.install_old(f"NACOS_AUTH_CONSOLE_ENABLE=true NACOS_AUTH_ADMIN_ENABLE=true {TOKEN_KEY}", f"{OTHER}:8848")
+        self.check_stopped("no usable server identity.*NACRE_CLUSTER_CHECK_PEERS=false")
+        self.add("NACOS_AUTH_IDENTITY_KEY=serverIdentity NACOS_AUTH_IDENTITY_VALUE=security")
+        self.check_stopped("no usable server identity")
+        self.add(f"{IDENTITY} NACRE_CLUSTER_CHECK_PEERS=false")
+        self.check_upgraded()
+
+    def test_a_member_without_peers_needs_no_identity(self):
+        self.install_old(f"NACOS_AUTH_ENABLE=true NACOS_MEMBER_LIST={NODE}:8848 {TOKEN_KEY}")
+        self.check_upgraded()
+
+    def test_the_public_password_needs_a_step_even_at_a_stopped_node(self):
+        for step in (PASSWORD, "NACRE_AUTH_ALLOW_PUBLIC_SECRETS=true", "NACOS_AUTH_ENABLE=false"):
+            with self.subTest(step):
+                self.tearDown()
+                self.install_old("NACOS_AUTH_ENABLE=true NACRE_AUTH_ADMIN_PASSWORD=nacos")
+                self.sh("systemctl stop nacre; echo NACOS_AUTH_ENABLE=true > /etc/default/nacre")
+                self.check_stopped("has the password nacos")
+                self.add(step)
+                self.check_upgraded()
+
+    def test_another_password_needs_no_step(self):
+        self.install_old("NACOS_AUTH_ENABLE=true")
+        self.connect()
+        self.check_upgraded()
+
+    def check_closed(self):
+        for file in ("/etc/nacre/application.properties", "/etc/default/nacre", "/var/lib/nacre/logs"):
+            self.sh(f"test -e {file}; runuser --user=nobody -- test ! -r {file}")
+
+    def check_settings_are_read(self, port):
+        self.sh(f"echo server.port={port} >> /etc/nacre/application.properties; systemctl restart nacre")
+        eventually(lambda: self.sh(f"curl --silent 127.0.0.1:{port}/nacos/v1/console/health/readiness") == "OK")
+        self.sh("systemctl reload nacre")
+
+    def test_a_new_installation_is_closed_to_other_users(self):
+        self.check_upgraded()
+        self.check_closed()
+        self.check_settings_are_read(8850)
+        self.sh("dpkg --purge nacre; test ! -e /etc/default/nacre; test ! -e /etc/systemd/system/nacre.service.d")
+
+    def test_an_upgrade_closes_the_settings_and_a_downgrade_still_reads_them(self):
+        self.install_old(PASSWORD)
+        self.check_upgraded()
+        self.check_closed()
+        self.sh(f"{INSTALL} old.deb")
+        self.check_settings_are_read(8850)
+        self.sh("dpkg --purge nacre; test -s /etc/default/nacre")
