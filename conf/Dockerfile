@@ -7,7 +7,8 @@
 #   docker build --tag nacre --build-context program=FOLDER conf
 #
 # The node keeps everything in the volume /var/lib/nacre: its data in data/, and its configuration in conf/. Properties can
-# also be set by environment variables.
+# also be set by environment variables. The node only starts if a setting says who may call it, such as
+# NACOS_CORE_AUTH_ENABLED=true, or NACRE_AUTH_ANONYMOUS_FROM with the networks that need no login.
 
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
@@ -43,5 +44,7 @@ EXPOSE 8848 9848
 STOPSIGNAL SIGTERM
 # The container engine keeps the log, so the node writes no log files.
 ENV NACOS_HOME=/var/lib/nacre NACRE_LOG_FILES=false
+# An undecided node only serves its own machine, which here is the container. It would look healthy and refuse all clients.
+ENV NACRE_AUTH_REQUIRE_DECISION=true
 # The health check is left to the Compose file, because settings can change its port and its path.
 ENTRYPOINT ["nacre"]

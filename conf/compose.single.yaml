@@ -2,7 +2,7 @@
 #
 #   docker compose --file conf/compose.single.yaml up --detach --wait
 #
-# Anyone who can reach a port can change everything as long as logins are off. So remove "127.0.0.1:" only if you trust the network.
+# The ports are only published on this machine, and callers need no login. Enable authentication before you remove "127.0.0.1:".
 
 name: nacre-single
 
@@ -14,6 +14,8 @@ services:
     stop_grace_period: 30s
     ports: ["127.0.0.1:8848:8848", "127.0.0.1:9848:9848"]
     environment:
+      # Docker delivers the calls of this machine and of other containers from one of the private networks.
+      NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
       NACRE_BACKUP_DIR: /var/backups/nacre
     volumes: ["data:/var/lib/nacre", "backups:/var/backups/nacre"]
     healthcheck:

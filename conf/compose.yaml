@@ -3,8 +3,10 @@
 #   docker compose --file conf/compose.yaml up --detach --wait
 #
 # Applications on this machine use the addresses 127.0.0.1:8841, 127.0.0.1:8842 and 127.0.0.1:8843. Clients of Nacos 2.x and
-# 3.x add 1000 to these ports, so each node has a second one. Anyone who can reach a port can change everything as long as
-# logins are off. So remove "127.0.0.1:" only if you trust the network.
+# 3.x add 1000 to these ports, so each node has a second one.
+#
+# The ports are only published on this machine, and callers need no login. Enable authentication before you remove "127.0.0.1:".
+# The members then need the same token key and server identity; see src/guide/clustering.md.
 #
 # A new cluster can start with the configurations in a folder, a ZIP file or an SQL dump (`nacre --preload`). Name its absolute
 # path. All users must be able to read it, because the nodes don't run as root:
@@ -24,6 +26,8 @@ x-node: &node
     # Each node finds itself in this list by its host name. Other properties can be set here too, such as
     # NACRE_STORE_DURABILITY.
     NACOS_MEMBER_LIST: nacre-1:8848,nacre-2:8848,nacre-3:8848
+    # Docker delivers the calls of this machine and of other containers from one of the private networks.
+    NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
     NACRE_PRELOAD: ${PRELOAD:+/preload}
   healthcheck:
     # Docker may pass the variable http_proxy into the container.

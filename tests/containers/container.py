@@ -20,7 +20,8 @@ from pathlib import Path
 
 from shell import eventually, run
 
-GATEWAY = "10.88.0.1"
+# This is in the network of the pods that src/guide/helm.md names.
+GATEWAY = "10.244.0.1"
 
 
 class Network:
@@ -37,7 +38,7 @@ class Network:
     def join(self, name):
         """Makes a network namespace for the host `name`. Returns its address, which also names the namespace."""
         with self.lock, self.hosts.open("r+") as hosts:
-            ip = self.addresses[name] = f"10.88.0.{next(self.numbers)}"
+            ip = self.addresses[name] = f"10.244.0.{next(self.numbers)}"
             run("ip", "netns", "add", ip)
             run("ip", *f"link add v{ip} master hub up type veth peer name eth0 netns {ip}".split())
             run("ip", "-n", ip, "-batch", "-", input=f"link set lo up\nlink set eth0 up\naddr add {ip}/24 dev eth0")
@@ -76,7 +77,9 @@ class Container:
         with self.log.open("w") as log:
             self.process = subprocess.Popen([*apart, "sh", "-c", script], stdout=log, stderr=log)
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
-        self.pid = int(eventually(children.read_text))
+        # A program that refuses its settings may have ended before it is seen.
+        child = eventually(lambda: children.read_text() if self.process.poll() is None else "ended")
+        self.pid = None if child == "ended" else int(child)
         eventually(lambda: self.process.poll() is not None or Path(f"/proc/{self.pid}/root").samefile(root))
 
     def entrance(self):

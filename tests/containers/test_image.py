@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import image
-from container import Container
+from container import GATEWAY, Container
 from shell import ROOT, Failed, blocks, eventually, run
 from story import ADMIN
 
@@ -55,12 +55,42 @@ class InContainers(unittest.TestCase):
         return node
 
     def test_the_user_owns_the_volume_but_not_the_program(self):
-        script = 'id; test ! -w "$(command -v nacre)" && nacre --check-config'
+        script = 'id; test ! -w "$(command -v nacre)" && NACOS_AUTH_ENABLE=false nacre --check-config'
         output = image.buildah("run", "--isolation=chroot", self.image.name, "sh", "-c", script)
         self.assertIn("uid=8848(nacre) gid=8848(nacre)", output)
         self.assertIn("data /var/lib/nacre/data", output)
         self.assertEqual(list(self.image.config["Volumes"]), ["/var/lib/nacre"])
         self.assertEqual((self.image.root / "var/lib/nacre").stat().st_uid, 8848)
+
+    def test_the_image_only_starts_if_a_setting_says_who_may_call(self):
+        service = single() | {"environment": {}}
+        node = self.start(service)
+        self.assertEqual(node.process.wait(30), 2)
+        for way_out in ("nacre.auth.anonymous-from", "nacos.core.auth.enabled"):
+            self.assertIn(way_out, node.log.read_text())
+        # The container with authentication comes last, because its volume remembers that.
+        for variables, status in [
+            ({"NACRE_AUTH_ANONYMOUS_FROM": "192.0.2.0/24"}, 403),
+            ({"NACRE_AUTH_ANONYMOUS_FROM": f"{GATEWAY}/32"}, 200),
+            ({"NACOS_AUTH_ENABLE": "false"}, 200),
+            ({"NACOS_AUTH_CONSOLE_ENABLE": "true", "NACOS_AUTH_ADMIN_ENABLE": "true"}, 200),
+            ({"NACOS_AUTH_ENABLE": "true"}, 403),
+        ]:
+            node = self.up(service, **variables)
+            self.assertEqual(node.ask("GET", "/nacos/v1/ns/instance/list", serviceName="orders")[0], status, variables)
+            node.stop()
+
+    def test_the_compose_files_only_publish_ports_on_loopback(self):
+        for file in ROOT.glob("conf/compose*.yaml"):
+            hosts = {port.get("host_ip") for one in services(file.read_text()).values() for port in one["ports"]}
+            self.assertEqual(hosts, {"127.0.0.1"}, file)
+
+    def test_three_members_serve_without_a_further_step(self):
+        members = list(services((ROOT / "conf/compose.yaml").read_text()).values())
+        nodes = [self.start(service) for service in members]
+        eventually(lambda: all(is_healthy(node, members[0]) for node in nodes))
+        nodes[0].fill()
+        eventually(lambda: all(node.check_filled() for node in nodes))
 
     def test_a_program_that_does_not_run_fails_the_build(self):
         (self.volumes / "foreign").write_bytes(b"\xcf\xfa\xed\xfe" + bytes(100))
