@@ -1,5 +1,9 @@
-# A cluster of three nodes for Kubernetes. Replace the name of the image by the name in your registry, then run:
+# A cluster of three nodes for Kubernetes. Replace the name of the image by the name in your registry.
 #
+# The pods only start when a Secret says who may call them. For example, these commands serve the network of the pods without
+# a login. src/guide/helm.md says how to enable authentication.
+#
+#   kubectl create secret generic nacre --from-literal=NACRE_AUTH_ANONYMOUS_FROM=10.244.0.0/16
 #   kubectl apply --filename conf/kubernetes.yaml
 #
 # Applications in the same namespace use the address nacre:8848. Clients of Nacos 2.x and 3.x also use port 9848, which they

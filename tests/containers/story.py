@@ -10,6 +10,7 @@ from pods import Pods
 from shell import Failed, blocks, eventually, run
 
 ADMIN = {"username": "nacos", "password": "correct-horse-battery"}
+ANONYMOUS = "auth.anonymousFrom={10.244.0.0/16}"
 UPGRADE = "helm upgrade nacre conf/chart --reuse-values --wait"
 
 

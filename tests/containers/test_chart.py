@@ -13,11 +13,18 @@ from shell import ROOT, Failed, blocks, run
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
 INGRESS = "ingress.enabled=true,ingress.hosts[0].host=*.example,ingress.hosts[0].paths[0].path=/nacos"
 ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{INGRESS},{MONITORING}"
+NETWORKS = "auth.anonymousFrom={10.244.0.0/16,fd00::/8,127.0.0.6}"
+FROM_SECRET = "valueFrom.secretKeyRef.name=a"
 RELEASE_0_5_0 = "b7c709f"
 
 
 def render(*flags, **options):
-    return run("helm", "template", "nacre", "conf/chart", *flags, **options)
+    """Renders the chart in the mode that adds no setting about who may call, unless the flags choose another."""
+    return run("helm", "template", "nacre", "conf/chart", "--set=auth.mode=external", *flags, **options)
+
+
+def variable(name, value, index=0):
+    return f"extraEnv[{index}].name={name},extraEnv[{index}].{value}"
 
 
 def parse(manifest):
@@ -39,7 +46,7 @@ def pod_of(objects):
 
 class Chart(unittest.TestCase):
     def test_the_linter_of_helm_passes(self):
-        for values in ("replicaCount=1", f"auth.existingSecret=a,backups.existingClaim=b,{ALL_KINDS}"):
+        for values in (NETWORKS, f"auth.existingSecret=a,backups.existingClaim=b,{ALL_KINDS}"):
             self.assertIn(" 0 chart(s) failed", run("helm", "lint", "--strict", "conf/chart", "--set", values))
 
     def test_the_manifest_is_made_from_the_chart(self):
@@ -47,11 +54,13 @@ class Chart(unittest.TestCase):
 
     def test_the_notes_warn_of_outer_ports_that_need_no_login(self):
         for values, warns in [
-            ("service.type=ClusterIP", False),
-            ("service.type=LoadBalancer", True),
+            ("service.type=ClusterIP,auth.mode=none", False),
+            ("service.type=LoadBalancer,auth.mode=none", True),
+            (f"service.type=LoadBalancer,{NETWORKS}", True),
+            ("service.type=LoadBalancer,extraArgs={--auth}", False),
             ("service.type=NodePort,auth.existingSecret=a,auth.mode=people", True),
             ("service.type=LoadBalancer,auth.existingSecret=a", False),
-            (INGRESS, True),
+            (f"{INGRESS},auth.mode=none", True),
             (f"{INGRESS},auth.existingSecret=a,auth.mode=people", True),
             (f"{INGRESS},auth.existingSecret=a", False),
         ]:
@@ -64,6 +73,9 @@ class Chart(unittest.TestCase):
             ("replicas=3", "'replicas' not allowed"),
             ("auth.enabled=true", "'enabled' not allowed"),
             ("auth.mode=people", "needs auth.existingSecret"),
+            ("auth.existingSecret=a", "Remove auth.existingSecret"),
+            ("auth.anonymousFrom={pods}", "does not match"),
+            (f"{NETWORKS},properties.nacre.auth.anonymous-from=::/0", "decides on NACRE_AUTH_ANONYMOUS_FROM"),
             ("image.repository=registry.example:5000/nacre:0.5.0", "does not match"),
             ("fullnameOverride=" + "n" * 53, "at most 52"),
             ("persistence.size=2GB", "does not match"),
@@ -251,6 +263,82 @@ class Chart(unittest.TestCase):
         self.assertIn("SUCCESS", run("promtool", "test", "rules", folder / "tests"))
 
 
+class Access(unittest.TestCase):
+    """Tests how the chart learns who may call."""
+
+    def check(self, cases, reason, prefix="replicaCount=1"):
+        for values, renders in cases:
+            flags = ["--set=auth.mode=all", f"--set={prefix},{values}"]
+            with self.subTest(values):
+                if renders:
+                    render(*flags)
+                else:
+                    self.assertRaisesRegex(Failed, reason, render, *flags)
+
+    def test_the_chart_only_renders_if_a_value_says_who_may_call(self):
+        console, admin = "properties.nacos.core.auth.console.enabled", "properties.nacos.core.auth.admin.enabled"
+        cases = [
+            ("replicaCount=1", False),
+            ("replicaCount=3", False),
+            (NETWORKS, True),
+            (f"replicaCount=3,{NETWORKS}", True),
+            ("auth.existingSecret=a", True),
+            ("auth.mode=none", True),
+            ("auth.mode=external", True),
+            ("extraArgs={--auth}", True),
+            ("properties.nacos.core.auth.enabled=true", True),
+            ("properties.nacos.core.auth.enabled=false", True),
+            ("properties.nacos.core.auth.enabled=", False),
+            ("properties.nacre.auth.anonymousFrom=10.0.0.0/8", True),
+            (f"{console}=true,{admin}=on", True),
+            (f"{console}=true,{admin}=false", False),
+            (f"{console}=true", False),
+            (f"{console}=true,{variable('NACOS_AUTH_ADMIN_ENABLE', 'value=true')}", True),
+            (f"{console}=true,{variable('NACOS_AUTH_ADMIN_ENABLE', FROM_SECRET)}", True),
+            (variable("NACOS_AUTH_ENABLE", "value=false"), True),
+            (variable("NACOS_CORE_AUTH_ENABLED", FROM_SECRET), True),
+            (variable("NACRE_AUTH_ANONYMOUS_FROM", FROM_SECRET), True),
+            (variable("NACRE_AUTH_ANONYMOUS_FROM", "value="), False),
+            (variable("JAVA_OPT", "value=-Xmx1g -Dnacos.core.auth.enabled=false"), True),
+            (variable("JAVA_OPT_EXT", "value=--nacos.core.auth.enabled=true"), True),
+            (variable("JAVA_OPT", "value=-Xmx1g"), False),
+        ]
+        self.check(cases, "(?s)who may call.*existingSecret.*anonymousFrom.*mode=none.*mode=external")
+
+    def test_a_cluster_with_any_authentication_needs_an_identity(self):
+        enabled, key = "properties.nacos.core.auth.enabled", "properties.nacos.core.auth.server.identity.key=a"
+        cases = [
+            ("auth.existingSecret=a", True),
+            (f"{enabled}=false", True),
+            (f"{enabled}=true", False),
+            ("extraArgs={--auth}", False),
+            (f"{NETWORKS},properties.nacos.core.auth.console.enabled=true", False),
+            (f"{enabled}=true,{key}", False),
+            (f"{enabled}=true,{key},{variable('NACOS_AUTH_IDENTITY_VALUE', FROM_SECRET)}", True),
+            (f"{enabled}=true,auth.mode=external", True),
+            (variable("NACOS_AUTH_ENABLE", FROM_SECRET), True),
+        ]
+        self.check(cases, "needs a server identity", "replicaCount=3")
+
+    def test_the_networks_are_a_variable_which_an_old_pod_ignores(self):
+        (container,) = pod_of(parse(render("--set", NETWORKS)))["containers"]
+        expected = {"name": "NACRE_AUTH_ANONYMOUS_FROM", "value": "10.244.0.0/16,fd00::/8,127.0.0.6"}
+        self.assertIn(expected, container["env"])
+
+    def test_the_chart_only_adds_the_properties_that_an_undecided_node_needs(self):
+        for values, lines in [
+            ("auth.mode=none", ["nacos.core.auth.enabled=false"]),
+            (f"auth.mode=none,{NETWORKS}", []),
+            ("auth.mode=none,properties.nacos.core.auth.enabled=true", ["nacos.core.auth.enabled=true"]),
+            (f"{INGRESS},{NETWORKS}", ["nacre.http.allowed-hosts=*.example"]),
+            (f"{INGRESS},{NETWORKS},ingress.hosts[0].host=", []),
+            (f"{INGRESS},{NETWORKS},properties.nacre.http.allowed-hosts=a", ["nacre.http.allowed-hosts=a"]),
+            (f"{INGRESS},{NETWORKS},auth.mode=all,auth.existingSecret=a", []),
+        ]:
+            text = parse(render("--set", values))["ConfigMap/nacre"]["data"]["application.properties"]
+            self.assertEqual(text.split(), lines, values)
+
+
 class Upgrade(unittest.TestCase):
     """Compares the chart with that of 0.5.0."""
 
@@ -266,7 +354,8 @@ class Upgrade(unittest.TestCase):
         shutil.copy(cls.released / "values.yaml", cls.reusing)
 
     def test_the_objects_stay_the_same_but_for_the_type_of_the_volume_templates(self):
-        for values in ("replicaCount=1", "replicaCount=3,auth.existingSecret=a,service.type=LoadBalancer"):
+        single = "properties.nacos.core.auth.enabled=false"
+        for values in (single, "replicaCount=3,auth.existingSecret=a,service.type=LoadBalancer"):
             flags = ["--set", f"image.tag=same,{values}"]
             expected = parse(run("helm", "template", "nacre", self.released, *flags))
             for claim in expected["StatefulSet/nacre"]["spec"]["volumeClaimTemplates"]:
@@ -281,6 +370,7 @@ class Upgrade(unittest.TestCase):
             "serviceAccount.create=true",
             INGRESS,
             "openshift.enabled=true",
+            NETWORKS,
         ]:
-            reused = run("helm", "template", "nacre", self.reusing, "--set", values)
+            reused = run("helm", "template", "nacre", self.reusing, "--set=auth.mode=external", "--set", values)
             self.assertEqual(reused, render("--set", values), values)

@@ -1,11 +1,11 @@
 """Installs and upgrades the chart with three nodes, by the commands of src/guide/helm.md."""
 
-from story import ADMIN, Story
+from story import ADMIN, ANONYMOUS, Story
 
 
 class ThreeNodes(Story):
     def test_a_running_cluster_gets_logins(self):
-        self.sh("helm install nacre conf/chart --wait --set replicaCount=3")
+        self.sh(f"helm install nacre conf/chart --wait --set replicaCount=3,{ANONYMOUS}")
         self.nodes()[1].fill()
         self.follow("Enable authentication")
         self.check_refused("auth.existingSecret=nacre-logins", "First upgrade with auth.mode=none")

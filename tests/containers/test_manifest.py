@@ -12,12 +12,26 @@ WAIT = "kubectl rollout status statefulset/nacre --timeout=5m"
 
 
 class Manifest(Story):
-    def test_an_installation_keeps_its_data_and_its_logins(self):
+    def install_release(self):
+        """Installs the last release, fills it, and returns its version."""
         released = run("git", "-c", "safe.directory=*", "show", f"{RELEASE.commit}:conf/kubernetes.yaml")
         version = re.search(r"image: registry\.example/nacre:(\S+)", released)[1]
         self.pods.images[f"registry.example/nacre:{version}"] = image.unpacked(RELEASE.program())
         self.sh(f"kubectl apply --filename -; {WAIT}", input=released)
         self.nodes()[0].fill()
+        return version
+
+    def test_an_installation_without_logins_is_upgraded_with_its_networks_and_then_gets_logins(self):
+        version = self.install_release()
+        self.follow("Install without Helm")
+        self.assertNotIn(f"nacre {version}\n", self.versions())
+        self.check_nodes(3)
+        (logins,) = blocks("helm.md", "Enable authentication without Helm")
+        self.sh(logins + WAIT)
+        self.check_nodes(3, **ADMIN)
+
+    def test_an_installation_keeps_its_data_and_its_logins(self):
+        version = self.install_release()
         (logins,) = blocks("helm.md", "Enable authentication without Helm")
         self.sh(logins + WAIT)
         self.assertEqual(self.versions(), {f"nacre {version}\n"})

@@ -4,7 +4,7 @@ import json
 
 import control_plane
 from shell import Failed, eventually
-from story import ADMIN, UPGRADE, Story
+from story import ADMIN, ANONYMOUS, UPGRADE, Story
 
 
 class OneNode(Story):
@@ -27,8 +27,21 @@ class OneNode(Story):
         self.sh("kubectl delete statefulset nacre --cascade=foreground")
         self.check_refused("auth.existingSecret=", "Logins are on")
 
+    def test_only_the_named_networks_are_served_but_the_probes_pass(self):
+        self.sh("helm install nacre conf/chart --wait --set auth.anonymousFrom={192.0.2.0/24}")
+        self.assertEqual(self.nodes()[0].ask("GET", "/nacos/v1/ns/instance/list", serviceName="orders")[0], 403)
+        no_networks = "--set-json 'auth.anonymousFrom=[]'"
+        self.check_refused(f"auth.mode=all {no_networks}", "No value says who may call")
+        password = f"--from-literal=NACRE_AUTH_ADMIN_PASSWORD={ADMIN['password']}"
+        self.sh(f"kubectl create secret generic nacre --from-literal=NACOS_AUTH_ENABLE=true {password}")
+        # The mode `none` must not end authentication that the chart can't see.
+        self.sh(f"{UPGRADE} --set auth.mode=none {no_networks}")
+        self.nodes()[0].fill(**ADMIN)
+        self.check_nodes(1, **ADMIN)
+
     def test_the_volumes_change_as_the_guide_says_and_outlast_the_release(self):
-        self.sh("helm install nacre conf/chart --wait --set backups.enabled=false,persistence.size=1.5Gi")
+        values = "auth.mode=none,backups.enabled=false,persistence.size=1.5Gi"
+        self.sh(f"helm install nacre conf/chart --wait --set {values}")
         self.nodes()[0].fill()
         self.sh(UPGRADE)
         self.check_refused("backups.enabled=true", r"volumes are data \(1536Mi\), and .* and backups")
@@ -45,7 +58,7 @@ class OneNode(Story):
 
     def test_the_monitor_finds_the_metrics_of_its_own_release(self):
         control_plane.define_monitoring()
-        self.sh("helm install shop conf/chart --wait --set metrics.enabled=true")
+        self.sh(f"helm install shop conf/chart --wait --set metrics.enabled=true,{ANONYMOUS}")
         self.follow("Install one node")
         self.follow("Collect metrics")
         monitor = self.get("servicemonitor", "nacre")["spec"]

@@ -7,6 +7,9 @@
 {{- if and (eq .Values.auth.mode "people") (not .Values.auth.existingSecret) }}
   {{- fail "auth.mode needs auth.existingSecret." }}
 {{- end }}
+{{- if and (eq .Values.auth.mode "external") .Values.auth.existingSecret }}
+  {{- fail "auth.mode=external leaves authentication to your own settings. Remove auth.existingSecret, or choose another mode." }}
+{{- end }}
 {{- if and .Values.backups.existingClaim (not .Values.backups.enabled) }}
   {{- fail "backups.existingClaim needs backups.enabled=true." }}
 {{- end }}
@@ -65,6 +68,24 @@
 {{- end }}
 {{- end }}
 
+{{/* Refuses values with which the pods would not start, because of who may call. */}}
+{{- define "nacre.checkAccess" -}}
+{{- $access := include "nacre.access" . | fromJson }}
+{{- $secrets := printf "the Secret %[1]s or %[1]s-members" (include "nacre.name" .) }}
+{{- $isExternal := eq .Values.auth.mode "external" }}
+{{- if not (or $access.isDecided $access.hasNetworks $isExternal (eq .Values.auth.mode "none")) }}
+  {{- fail (join "\n  " (list
+    "No value says who may call nacre. Set one of these; src/guide/helm.md explains them:"
+    "auth.existingSecret=NAME            requires a login"
+    "auth.anonymousFrom={10.244.0.0/16}  serves these networks without a login; name that of your pods"
+    "auth.mode=none                      serves everybody without a login"
+    (print "auth.mode=external                  leaves it to your settings in " $secrets))) }}
+{{- end }}
+{{- if and (include "nacre.isCluster" .) $access.hasLogins (not $access.hasIdentity) (not $isExternal) }}
+  {{- fail (printf "A cluster with authentication needs a server identity. Use auth.existingSecret, or set nacos.core.auth.server.identity.key and .value. If they are in %s, set auth.mode=external." $secrets) }}
+{{- end }}
+{{- end }}
+
 {{/* The bytes of a size as nacre reads it, where a KB has 1024 bytes. */}}
 {{- define "nacre.bytesOfProperty" -}}
 {{- $text := nospace . | upper }}
@@ -88,7 +109,7 @@ value that was not repeated in `helm upgrade`. Lookups find nothing in `helm tem
 {{- /* The ConfigMap remembers the mode, because several steps of the guide delete the StatefulSet. */}}
 {{- $before := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" "nacre/auth-mode" "" }}
 {{- $secret := .Values.auth.existingSecret }}
-{{- if and (has $before (list "all" "people")) (not $secret) }}
+{{- if and (has $before (list "all" "people")) (not $secret) (ne .Values.auth.mode "external") }}
   {{- fail "Logins are on, so keep auth.existingSecret. To switch them off, set auth.mode=none." }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}

@@ -1,4 +1,24 @@
-{{/* The lines of application.properties. */}}
+{{/*
+The lines of application.properties. The chart's own lines are here and not among its variables, because they must lose
+against the Secrets that it can't see.
+*/}}
+{{- define "nacre.file" -}}
+{{- $lines := include "nacre.properties" . | splitList "\n" }}
+{{- $access := include "nacre.access" . | fromJson }}
+{{- if and (eq .Values.auth.mode "none") (not $access.isDecided) (not $access.hasNetworks) }}
+  {{- $lines = append $lines "nacos.core.auth.enabled=false" }}
+{{- end }}
+{{- /* An undecided node refuses a browser under a name that it doesn't know. */}}
+{{- $hasHosts := hasKey (include "nacre.given" . | fromJson) "nacrehttpallowedhosts" }}
+{{- if and (.Values.ingress).enabled $access.hasNetworks (not $access.isDecided) (not $hasHosts) }}
+  {{- $hosts := list }}
+  {{- range .Values.ingress.hosts }}{{ $hosts = append $hosts .host }}{{ end }}
+  {{- with compact $hosts }}{{ $lines = append $lines (print "nacre.http.allowed-hosts=" (join "," .)) }}{{ end }}
+{{- end }}
+{{- compact $lines | join "\n" }}
+{{- end }}
+
+{{/* The lines for the value `properties`. */}}
 {{- define "nacre.properties" -}}
 {{- include "nacre.lines" (list "" .Values.properties) | trim }}
 {{- end }}
@@ -72,13 +92,45 @@ false, so the settings that know `off` but not `false` get their word back.
 {{- toJson $given }}
 {{- end }}
 
+{{/*
+What the values say about who may call, as a JSON object of booleans. It follows the rules of the node. A setting from
+`valueFrom` or with a `${reference}` has an unknown value, which never makes the chart refuse.
+*/}}
+{{- define "nacre.access" -}}
+{{- $given := include "nacre.given" . | fromJson }}
+{{- range include "nacre.extraEnv" . | fromJsonArray }}
+  {{- if .valueFrom }}{{ $_ := set $given (include "nacre.canonical" .name) "${unknown}" }}{{ end }}
+{{- end }}
+{{- range $option := regexFindAll `-[D-][\w.-]+=\S*` (print (get $given "javaopt") " " (get $given "javaoptext")) -1 }}
+  {{- $parts := regexReplaceAll `^-D|["']` $option "" | splitn "=" 2 }}
+  {{- $_ := set $given (include "nacre.canonical" $parts._0) $parts._1 }}
+{{- end }}
+{{- /* The shorter names are those of Nacos' image. */}}
+{{- $enabled := or $given.nacosauthenable $given.nacoscoreauthenabled "" }}
+{{- $console := or $given.nacosauthconsoleenable $given.nacoscoreauthconsoleenabled "" }}
+{{- $admin := or $given.nacosauthadminenable $given.nacoscoreauthadminenabled "" }}
+{{- $key := or $given.nacosauthidentitykey $given.nacoscoreauthserveridentitykey }}
+{{- $value := or $given.nacosauthidentityvalue $given.nacoscoreauthserveridentityvalue }}
+{{- if has "--auth" (.Values.extraArgs | default list) }}{{ $enabled = "true" }}{{ end }}
+{{- $secret := .Values.auth.existingSecret }}
+{{- $true := `(?i)^\s*(true|on|yes|1)\s*$` }}
+{{- $maybe := print $true `|\$[{(]` }}
+{{- $isDecided := or $secret $enabled (and (regexMatch $maybe $console) (regexMatch $maybe $admin)) }}
+{{- $access := dict "isDecided" (not (empty $isDecided)) }}
+{{- $_ := set $access "hasNetworks" (not (empty (or .Values.auth.anonymousFrom $given.nacreauthanonymousfrom))) }}
+{{- $_ := set $access "hasLogins" (or (regexMatch $true $enabled) (regexMatch $true $console) (regexMatch $true $admin)) }}
+{{- $_ := set $access "hasIdentity" (not (empty (or $secret (and $key $value)))) }}
+{{- $_ := set $access "guardsClients" (ternary (regexMatch $true $enabled) (eq .Values.auth.mode "all") (empty $secret)) }}
+{{- toJson $access }}
+{{- end }}
+
 {{/* The prefix of all routes, without a slash at its end. */}}
 {{- define "nacre.contextPath" -}}
 {{- $given := include "nacre.given" . | fromJson }}
 {{- with dig "serverservletcontextpath" (dig "nacosservercontextpath" "/nacos" $given) $given | trimAll "/ " }}/{{ . }}{{ end }}
 {{- end }}
 
-{{/* The environment variables by which the chart switches on backups, metrics and logins. */}}
+{{/* The environment variables by which the chart switches on backups and metrics, and says who may call. */}}
 {{- define "nacre.variables" -}}
 {{- if .Values.backups.enabled }}
 - name: NACRE_BACKUP_DIR
@@ -87,6 +139,11 @@ false, so the settings that know `off` but not `false` get their word back.
 {{- if .Values.metrics.enabled }}
 - name: NACRE_METRICS_BIND
   value: "*:8847"
+{{- end }}
+{{- /* This is no line of the file, because a pod of 0.7.0 that restarts during an upgrade would refuse that. */}}
+{{- with .Values.auth.anonymousFrom }}
+- name: NACRE_AUTH_ANONYMOUS_FROM
+  value: {{ join "," . | quote }}
 {{- end }}
 {{- with $secret := .Values.auth.existingSecret }}
 {{- $mode := $.Values.auth.mode }}

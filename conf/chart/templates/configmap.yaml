@@ -18,4 +18,4 @@ data:
     {{- end }}
   {{- end }}
   application.properties: |
-    {{- include "nacre.properties" . | nindent 4 }}
+    {{- include "nacre.file" . | nindent 4 }}

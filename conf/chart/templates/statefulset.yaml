@@ -1,10 +1,11 @@
 {{- include "nacre.checkValues" . }}
 {{- include "nacre.checkUpgrade" . }}
+{{- include "nacre.checkAccess" . }}
 {{- $name := include "nacre.name" . }}
 {{- $isCluster := include "nacre.isCluster" . }}
 {{- $health := print (include "nacre.contextPath" .) "/v1/console/health" }}
 {{- $annotations := include "nacre.opaquePorts" . | fromYaml }}
-{{- $_ := set $annotations "checksum/properties" (include "nacre.properties" . | sha256sum) }}
+{{- $_ := set $annotations "checksum/properties" (include "nacre.file" . | sha256sum) }}
 {{- if and .Values.metrics.enabled (not .Values.metrics.serviceMonitor.enabled) }}
 {{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "8847" "prometheus.io/path" "/actuator/prometheus") }}
 {{- end -}}
