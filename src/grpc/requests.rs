@@ -67,17 +67,25 @@ pub(super) fn known_kind(kind: &str) -> Option<&'static str> {
         .find(|known| *known == kind)
 }
 
+/// Whether the client would hide a denial of the usual type from its application. The one for Go then returns an empty list
+/// or `false`, without an error.
+fn is_silent_at_denials(client: &Client, kind: &str) -> bool {
+    !kind.starts_with("Config") && client.outbox.client().is_some_and(|info| info.agent.starts_with("Nacos-Go-Client"))
+}
+
 /// The reason why a request is refused. What a client does then depends on the code (`spec/grpc.md` 4.3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Refusal {
     code: u16,
     message: String,
     cause: Option<error::Refusal>,
+    /// Whether the answer must have the general type, whatever the request is.
+    is_general: bool,
 }
 
 impl Refusal {
     pub(super) fn new(code: u16, message: &str) -> Self {
-        Self { code, message: message.to_owned(), cause: None }
+        Self { code, message: message.to_owned(), cause: None, is_general: false }
     }
 
     /// The node can't answer yet. Clients try another node or ask again.
@@ -108,6 +116,7 @@ impl Refusal {
         // Clients of configurations read the code from an answer of the usual type. But if this node can't answer a
         // reader, the general type makes every client keep its text and try again.
         let is_typed = match kind {
+            _ if self.is_general => false,
             QUERY | LISTEN => matches!(self.code, 400 | DENIED),
             PUBLISH | REMOVE => matches!(self.code, 400 | DENIED | FAILED | 503),
             // After the general type, a Java client would give up its connection with everything else that it carries.
@@ -227,7 +236,7 @@ impl Grpc {
         let caller = client.conn.origin().caller();
         let verdict = callers::check(&self.app, caller);
         client.note_verdict(verdict.is_ok());
-        verdict?;
+        verdict.map_err(|denial| Refusal { is_general: is_silent_at_denials(client, kind), ..denial.into() })?;
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let is_watch = matches!(kind, WATCH_SERVICES | WATCH_CONFIGURATIONS);
         let is_agreed = is_watch

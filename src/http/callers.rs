@@ -11,6 +11,9 @@ use crate::api::admit::{Closed, Denial, callers};
 use crate::net::conn::Conn;
 use crate::net::proxy::Caller;
 
+const FOREIGN_NAME: &str =
+    "browsers may only use the host names in nacre.http.allowed-hosts, localhost or an IP address";
+
 /// Returns the refusal of a request for `route`, if its caller may not use this node at all.
 #[inline]
 pub(super) fn refuse(app: &App, route: &Route, head: &Parts, conn: &Conn) -> Option<Reply> {
@@ -22,9 +25,7 @@ pub(super) fn refuse(app: &App, route: &Route, head: &Parts, conn: &Conn) -> Opt
         return None;
     }
     match callers::check(app, caller) {
-        Ok(()) if is_under_foreign_name(app, &head.headers) => {
-            Some(Reply::forbidden("browsers may only use the host names in nacre.http.allowed-hosts", path))
-        }
+        Ok(()) if is_under_foreign_name(app, &head.headers) => Some(Reply::forbidden(FOREIGN_NAME, path)),
         Ok(()) => None,
         Err(Denial::Closed(Closed { status, obstacle })) => Some(Reply::closed(status.name(), obstacle)),
         Err(denial) => Some(Reply::to_refused_caller(&denial.message(), path)),

@@ -185,7 +185,7 @@ impl Worker {
         let forbidden = self.push.state().end_forbidden(service, &self.gate);
         for to in forbidden {
             let (namespace, service) = (&*service.namespace, &*service.name);
-            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right");
+            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right, or its machine is refused");
         }
     }
 

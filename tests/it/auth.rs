@@ -1,16 +1,21 @@
 //! Tests of authentication and authorization. `routes` checks who may use which route, and `holes` covers known
 //! vulnerabilities.
 
+mod callers;
 mod fleets;
 mod growth;
 mod holes;
 mod lapses;
+mod logouts;
 mod needs;
 mod outages;
 mod outsiders;
 mod passwords;
 mod routes;
+mod starts;
+mod strangers;
 mod subjects;
+mod subscribers;
 mod transports;
 mod users;
 

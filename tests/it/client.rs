@@ -2,8 +2,10 @@
 //! never retries.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::time::Duration;
+
+use socket2::{Domain, Socket, Type};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -30,6 +32,8 @@ impl Answer {
 /// closed the connection.
 pub(crate) struct Client {
     server: SocketAddr,
+    /// The address that the client connects from, unless the system chooses it.
+    source: Option<IpAddr>,
     timeout: Duration,
     connection: Option<BufReader<TcpStream>>,
 }
@@ -41,7 +45,23 @@ impl Client {
 
     /// Creates a client that gives up when the node is silent for this time.
     pub(crate) fn with_timeout(server: SocketAddr, timeout: Duration) -> Self {
-        Self { server, timeout, connection: None }
+        Self { server, source: None, timeout, connection: None }
+    }
+
+    /// Creates a client that connects from another loopback address.
+    #[allow(dead_code, reason = "only some test programs play another machine")]
+    pub(crate) fn at(source: IpAddr, server: SocketAddr) -> Self {
+        Self { source: Some(source), ..Self::new(server) }
+    }
+
+    /// Opens a new connection.
+    pub(crate) fn connect(&self) -> io::Result<TcpStream> {
+        let socket = Socket::new(Domain::for_address(self.server), Type::STREAM, None)?;
+        if let Some(source) = self.source {
+            socket.bind(&SocketAddr::new(source, 0).into())?;
+        }
+        socket.connect_timeout(&self.server.into(), self.timeout)?;
+        Ok(socket.into())
     }
 
     /// Sends one request and reads the answer.
@@ -58,7 +78,7 @@ impl Client {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => {
-                let stream = TcpStream::connect_timeout(&self.server, self.timeout)?;
+                let stream = self.connect()?;
                 stream.set_read_timeout(Some(self.timeout))?;
                 stream.set_write_timeout(Some(self.timeout))?;
                 stream.set_nodelay(true)?;

@@ -39,6 +39,31 @@ fn the_last_untrusted_address_of_each_request_counts() {
 }
 
 #[test]
+fn only_a_trusted_proxy_names_the_caller_and_its_loopback_is_its_own() {
+    let proxies = Arc::<Proxies>::default();
+    proxies.set(&["10.0.0.0/24", "127.0.0.2/32"].map(|network| network.parse().unwrap()));
+    for (from, header, value, expected) in [
+        ("127.0.0.1", "accept", "", "this machine"),
+        ("::ffff:127.0.0.6", "accept", "", "127.0.0.6"),
+        ("127.0.0.1", FORWARDED_FOR, "127.0.0.1", "a caller behind the proxy 127.0.0.1"),
+        ("127.0.0.1", "forwarded", "for=1.1.1.1", "a caller behind the proxy 127.0.0.1"),
+        ("127.0.0.2", "x-real-ip", "1.1.1.1", "a caller behind the proxy 127.0.0.2"),
+        ("127.0.0.2", FORWARDED_FOR, "unknown", "a caller behind the proxy 127.0.0.2"),
+        ("127.0.0.2", FORWARDED_FOR, "127.0.0.1", "this machine"),
+        ("127.0.0.2", FORWARDED_FOR, "127.0.0.1, 1.1.1.1", "1.1.1.1"),
+        ("127.0.0.2", FORWARDED_FOR, "127.0.0.1, 127.0.0.2, 10.0.0.3", "10.0.0.3"),
+        ("10.0.0.1", FORWARDED_FOR, "127.0.0.1", "10.0.0.1"),
+        ("10.0.0.1", "accept", "", "10.0.0.1"),
+    ] {
+        let socket = SocketAddr::new(from.parse().unwrap(), 5);
+        let origin = Origin { is_remote: from.starts_with("10."), ..Origin::new(socket, &proxies) };
+        origin.note_reported([127, 0, 0, 1].into());
+        origin.note_request([header].into_iter(), || (header == FORWARDED_FOR).then_some(value.as_bytes()).into_iter());
+        assert_eq!(origin.caller().to_string(), expected, "{from} {header}: {value}");
+    }
+}
+
+#[test]
 fn a_reported_address_counts_last_and_a_stranger_is_never_believed() {
     let (trusted, stranger) = (origin("10.0.0.1"), origin("10.0.1.1"));
     for reported in ["2.2.2.2", "3.3.3.3"] {

@@ -1,4 +1,4 @@
-//! Tests of the node alert for authentication that has gone missing.
+//! Tests of authentication whose setting has gone missing.
 
 use std::fs;
 use std::time::Duration;
@@ -18,10 +18,12 @@ fn alerts(server: &Server) -> String {
     server.fetch("/v1/journal?kind=trouble&username=nacos&password=nacos").json().to_string()
 }
 
-/// Waits until the journal has this many beginnings and ends of the alert.
-fn wait_for_entries(server: &Server, count: usize) {
-    let told = || ["was on before", "as intended again"].map(|words| alerts(server).matches(words).count());
-    wait_for_value(PATIENCE, "the entries of the alert", [count.div_ceil(2), count / 2], told);
+/// Returns whether clients, the admin API and the console need a login.
+fn guarded(server: &Server) -> [bool; 3] {
+    ["/v1/ns/instance/list?serviceName=s", "/v1/console/namespaces", "/services"].map(|target| {
+        let answer = server.fetch(target);
+        answer.status == 403 || answer.text().contains("data-api=\"POST login\"")
+    })
 }
 
 fn restart_with(server: &mut Server, properties: &str) {
@@ -31,37 +33,59 @@ fn restart_with(server: &mut Server, properties: &str) {
 }
 
 #[test]
-fn the_alert_lasts_until_authentication_is_back_or_switched_off_explicitly() {
-    let mut server = Server::configured(&[], ON);
+fn a_store_keeps_its_areas_until_a_setting_says_false() {
+    let mut server = Server::configured(&[], &format!("{QUICK}{ON}"));
+    let token = server.log_in("nacos", "nacos");
+    server.reconfigure(QUICK);
+    server.wait_for_output("authentication stays on");
     restart_with(&mut server, "");
-    wait_for_entries(&server, 1);
+    assert_eq!(guarded(&server), [true; 3]);
+    server.change("GET", &format!("/v1/console/namespaces?accessToken={token}"));
     server.reconfigure(&format!("{QUICK}{OFF}"));
-    wait_for_entries(&server, 2);
-    restart_with(&mut server, "");
-    assert_eq!(fs::read_to_string(server.home().join("data/authentication")).unwrap(), "0\n");
-    restart_with(&mut server, ON);
-    restart_with(&mut server, "nacos.core.auth.console.enabled=true\n");
-    wait_for_entries(&server, 3);
-}
-
-#[test]
-fn the_stored_file_counts_and_so_does_the_key_of_an_earlier_release() {
-    for (name, content) in [("authentication", include_str!("lapses/authentication")), ("token.key", "")] {
-        let mut server = Server::configured(&[], QUICK);
-        assert!(!server.home().join("data/authentication").exists());
-        fs::write(server.home().join("data").join(name), content).unwrap();
-        restart_with(&mut server, "");
-        wait_for_entries(&server, 1);
+    wait_for_value(PATIENCE, "the areas", [false; 3], || guarded(&server));
+    for (properties, areas) in [
+        ("", [false; 3]),
+        ("nacos.core.auth.console.enabled=true\nnacos.core.auth.admin.enabled=true\n", [false, true, true]),
+        ("", [false, true, true]),
+        ("nacos.core.auth.admin.enabled=false\n", [false, false, true]),
+    ] {
+        restart_with(&mut server, properties);
+        assert_eq!(guarded(&server), areas, "{properties}");
     }
 }
 
 #[test]
-fn a_member_notices_that_only_its_peers_have_authentication() {
+fn the_stored_file_counts_and_so_does_the_key_of_an_earlier_release() {
+    for (name, content) in [("authentication", include_str!("lapses/authentication")), ("token.key", &"A".repeat(44))] {
+        let mut server = Server::configured(&[], QUICK);
+        assert!(!server.home().join("data/authentication").exists());
+        fs::write(server.home().join("data").join(name), content).unwrap();
+        restart_with(&mut server, "");
+        assert_eq!(guarded(&server), [true; 3], "{name}");
+    }
+}
+
+#[test]
+fn only_a_member_with_an_empty_store_follows_its_peers() {
     let properties = format!("{QUICK}{PROPERTIES}");
-    let mut trio = Trio::stopped(&properties);
-    trio.servers[2].configure(&properties.replace(ON, ""));
-    trio.start_again(&[0, 1, 2]);
-    wait_for_part(PATIENCE, "authentication is off, but is on at", || alerts(&trio.servers[2]));
+    let mut trio = Trio::start(&properties.replace(ON, ""));
+    trio.servers[0].publish("secret", "sesame");
+    trio.servers[..2].iter().for_each(|server| server.reconfigure(&properties));
+    let member = &mut trio.servers[2];
+    wait_for_part(PATIENCE, "authentication is off, but is on at", || alerts(member));
+    member.crash();
+    assert_eq!(guarded(member), [false; 3]);
+
+    member.kill9();
+    fs::remove_dir_all(member.home().join("data")).unwrap();
+    member.restart_without_peers();
+    wait_for_value(PATIENCE, "the status of a read", 403, || {
+        let answer = member.configuration("secret");
+        assert_ne!(answer.status, 200, "{}", answer.text());
+        answer.status
+    });
+    member.crash();
+    assert_eq!(guarded(member), [true; 3]);
 }
 
 #[test]

@@ -51,6 +51,25 @@ async fn behind_tls_the_cookie_is_secure_and_a_logout_drops_it() {
 }
 
 #[tokio::test]
+async fn a_logout_ends_the_older_and_the_renewed_token_of_a_session() {
+    let world = World::with_admin();
+    let (browser, tokens) = (world.serve(BROWSER).await, &world.app.auth.policy().tokens);
+    let password = digest(&stored_hash(&world.app, "nacos").unwrap());
+    let [older, renewed, other] = [("1", 10), ("1", 60), ("2", 60)].map(|(id, ttl_s)| {
+        let token = tokens.issue_session("nacos", password.clone(), id.into(), now_s() + ttl_s).unwrap();
+        format!("Cookie: nacre-8848={token}")
+    });
+    let of_0_7 = format!("Cookie: nacre-8848={}", tokens.issue("nacos", Some(password), now_s()).unwrap());
+    for cookie in [&older, &of_0_7] {
+        assert_eq!(status(&browser, LIST, &[cookie, CONSOLE]).await, 200);
+        assert_eq!(status(&browser, "POST /nacos/logout", &[cookie, CONSOLE]).await, 200);
+    }
+    for (cookie, expected) in [(older, 403), (renewed, 403), (of_0_7, 403), (other, 200)] {
+        assert_eq!(status(&browser, LIST, &[&cookie, CONSOLE]).await, expected);
+    }
+}
+
+#[tokio::test]
 async fn other_pages_can_neither_log_in_nor_out() {
     let browser = World::with_admin().serve(BROWSER).await;
     for head in ["POST /nacos/login?username=nacos&password=secret", "POST /nacos/logout"] {
