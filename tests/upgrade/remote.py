@@ -45,6 +45,8 @@ WAYS_OUT = ("--auth", "nacre.auth.anonymous-from", "nacos.core.auth.enabled=fals
 CAUSE_S = 10
 # The instance of a client that is not heard is removed within this time.
 TIMEOUT_S = 40
+# After failed polls, the Java client 1.4 pauses for up to a minute.
+HEALED_S = 90
 
 
 class Machine(NamedTuple):
@@ -246,7 +248,7 @@ def decide_late(story):
     story.check_refused()
     story.node.reload(f"nacre.auth.anonymous-from={NETWORK}\n")
     began = time.monotonic()
-    eventually(story.check_all_informed)
+    eventually(story.check_all_informed, limit_s=HEALED_S)
     print(f"   all clients have the missed change {time.monotonic() - began:.1f} s after the reload")
 
 
