@@ -148,7 +148,7 @@ impl World {
         let commit = started.commit;
         let restart = Restart::new(started.restored, RestoredCounts::default(), 1);
         let events = Arc::new(Events::new(registry.clone()));
-        let config = Config::load(&Flags::default(), []).unwrap();
+        let config = Config::load(&Flags::default(), [("NACOS_CORE_AUTH_ENABLED".into(), "false".into())]).unwrap();
         let members = Arc::new(members);
         let parts = AppParts {
             cluster: clustered.then(|| {

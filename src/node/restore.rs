@@ -6,7 +6,6 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use crate::api::accounts::lapse;
-use crate::auth::Area;
 use crate::commit::feed::Feed;
 use crate::commit::{Ephemeral, Started};
 use crate::error::{Error, Result};
@@ -60,7 +59,8 @@ pub(super) fn finish(
     let subscriptions = registry.subscriptions().all();
     let mut subscribed = 0;
     // A client that has subscribed while no login was needed has shown no right.
-    let lacks_rights = config.auth.enabled && lapse::stored(config) & Area::Clients as u8 == 0;
+    let lacks_rights =
+        config.auth.enabled && !lapse::has_guarded_clients(config, !registry.settings().users().is_empty());
     if lacks_rights || report.downtime_ms.is_some_and(|downtime_ms| downtime_ms > config.restore.max_downtime_ms) {
         push.forget(subscriptions);
     } else {

@@ -197,7 +197,6 @@ impl Settings {
         self.stored.read().iter().filter_map(|(key, setting)| pick(key, setting)).collect()
     }
 
-    /// Stores a setting, or removes it if `setting` is `None`.
     /// Whether this change could take a right or a password from somebody.
     pub(super) fn would_end_rights(&self, key: &SettingKey, setting: Option<&Setting>) -> bool {
         match (key, self.get(key).as_deref()) {
@@ -207,6 +206,7 @@ impl Settings {
         }
     }
 
+    /// Stores a setting, or removes it if `setting` is `None`.
     pub(super) fn apply(&self, key: SettingKey, setting: Option<Arc<Setting>>) {
         if key == SettingKey::Switches {
             *self.switches.write() = match setting.as_deref() {

@@ -322,7 +322,8 @@ fn the_check_and_the_start_say_what_is_in_effect() {
     fs::write(home.path().join("conf/cluster.conf.txt"), "").unwrap();
     let output = nacre(home.path(), &["--check-config"], &[]);
     let checked = stdout(&output);
-    assert!(checked.contains("\n# members: none, the node runs alone\n# logins: off\n# TLS: off\n"), "{checked}");
+    let summary = "\n# members: none, the node runs alone\n# logins: off\n# callers: only this machine\n# TLS: off\n";
+    assert!(checked.contains(summary), "{checked}");
     assert!(checked.contains("needs them: db.num\n") && checked.contains("cluster.conf.txt is ignored"), "{checked}");
     assert!(stdout(&nacre(home.path(), &["--check-config", "--home", "typo"], &[])).contains("typo doesn't exist"));
     let mut node =

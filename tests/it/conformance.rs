@@ -160,7 +160,9 @@ const DIFFERENCES_FROM_3: [(&str, &str); 3] = [
 #[test]
 fn nacos_3() {
     let cases = cases_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance-v3"));
-    let faults = faults(&cases, Server::start(&[]).address(), &[], THREADS);
+    // A case comes through a proxy.
+    let server = Server::configured(&[], "nacos.core.auth.enabled=false\n");
+    let faults = faults(&cases, server.address(), &[], THREADS);
     let is_intended =
         |(fault, (step, words)): (&String, (&str, &str))| fault.starts_with(step) && fault.contains(words);
     assert!(

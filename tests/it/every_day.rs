@@ -37,10 +37,7 @@ fn lines(done: &Done) -> Vec<String> {
 
 #[test]
 fn status_tells_of_a_restart_an_incident_and_a_node_alert() {
-    let mut server = Server::configured(&[], "nacos.core.auth.enabled=true\n");
-    server.term();
-    server.configure("nacre.journal.outage-ms=1000\n");
-    server.restart();
+    let mut server = Server::configured(&[], "nacre.journal.outage-ms=1000\n");
     server.register("orders", "127.0.0.2", 80, LASTING);
     server.register("orders", "127.0.0.3", 80, &format!("{LASTING}&enabled=false"));
     server.register("mail", "127.0.0.2", 81, &format!("{LASTING}&namespaceId=dev"));
@@ -50,7 +47,8 @@ fn status_tells_of_a_restart_an_incident_and_a_node_alert() {
     server.change("PUT", "/v1/ns/instance/beat?serviceName=orders&ip=127.0.0.2&port=80");
     run(&server, "offline 127.0.0.2").is(0, &["orders"]);
     wait_for_part(PATIENCE, "public/DEFAULT_GROUP/orders is down since", || run(&server, "status").out);
-    wait_for_part(PATIENCE, "authentication is off, but was on before", || run(&server, "status").out);
+    assert_eq!(server.ask_with("GET", "/v1/ns/operator/metrics", &[("X-Forwarded-For", "10.0.0.7")]).status, 403);
+    wait_for_part(PATIENCE, "no setting lets other machines call", || run(&server, "status").out);
     let done =
         run(&server, "status").is(0, &[env!("CARGO_PKG_VERSION"), "after a crash or kill; restored 3 instances"]);
     for line in ["State ready", "Members standalone", "Services 2", "Instances 1 usable of 3", "Configurations 1"] {
@@ -58,7 +56,7 @@ fn status_tells_of_a_restart_an_incident_and_a_node_alert() {
     }
     let of_dev = run(&server, "status --namespace dev --json").json();
     assert_eq!(of_dev["counts"], json!({"services": 1, "instances": 1, "usableInstances": 1, "configurations": 0}));
-    assert_eq!((&of_dev["incidents"], &of_dev["nodeAlerts"][0]["name"]), (&json!([]), &json!("authentication")));
+    assert_eq!((&of_dev["incidents"], &of_dev["nodeAlerts"][0]["name"]), (&json!([]), &json!("refused")));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::requests::{Requests, read_rest, send_raw};
 use crate::server::Server;
 use crate::wait::{wait_for_condition, wait_for_part};
 
-const TRUSTED: &str = "nacre.trusted-proxies=127.0.0.1\n";
+const TRUSTED: &str = "nacre.trusted-proxies=127.0.0.1\nnacre.auth.anonymous-from=10.0.0.0/8\n";
 const WARNING: &str = "seems to be a proxy";
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -123,7 +123,7 @@ fn a_subscriber_gets_its_push_or_is_told_to_ask_sooner() {
     if lacks_loopback_network() {
         return;
     }
-    for properties in [TRUSTED, ""] {
+    for properties in [TRUSTED, "nacos.core.auth.enabled=false\n"] {
         let (server, socket) = (Server::configured(&[], properties), UdpSocket::bind("127.0.0.9:0").unwrap());
         let list = format!("GET /v1/ns/instance/list?serviceName=s&udpPort={}", socket.local_addr().unwrap().port());
         let pause_ms = || {

@@ -189,6 +189,9 @@ fn authentication_can_be_turned_on_and_off_live() {
     server.change("POST", &with_token);
     server.configure("");
     reload(&server, 3);
+    assert_eq!(server.ask("POST", INSTANCE).status, 403);
+    server.configure("nacos.core.auth.enabled=false\n");
+    reload(&server, 4);
     server.change("POST", INSTANCE);
     assert!(server.term().success());
 }

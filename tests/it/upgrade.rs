@@ -3,6 +3,7 @@
 //! `tests/upgrade/make_data.py` makes the archives and describes their content. Each contains the answers that the old
 //! program gave before it ended, and the current program must give the same ones.
 
+mod access;
 mod side_files;
 mod troubles;
 
@@ -57,6 +58,9 @@ struct Expected {
     outsiders: BTreeMap<String, String>,
     /// The Unix time at which the node has ended. Only the archives of [`troubles`] have it.
     ended_s: Option<i64>,
+    /// The cookies of an ended and a living session. Only the archive of [`access`] has them.
+    #[serde(default)]
+    cookies: Vec<String>,
 }
 
 /// One step of the story in `tests/upgrade/overrides.py`.

@@ -17,6 +17,7 @@ use crate::history::{Act, Answer, Complaint, Setting, Shown, Transport, View};
 use crate::records;
 use crate::stage::{SERVICE, Seat};
 use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, if_found, parse};
+use crate::wait::wait_for_ok;
 use crate::writers::text_of;
 
 /// A 1.x subscriber asks for its list again after this many ms, which renews its subscription.
@@ -164,7 +165,9 @@ fn query_by_http(seat: Seat<'_>) -> Reply<()> {
 
 fn subscribe_by_udp(seat: Seat<'_>) -> Reply<()> {
     let port = seat.push_port();
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).expect("a free port");
+    // A process that another thread is starting holds the previous socket until it runs its program.
+    let bind = || UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| error.to_string());
+    let socket = wait_for_ok(PATIENCE, "a free port", bind);
     socket.set_nonblocking(true).expect("an open socket");
     let subscription = [service(), ("udpPort", port.to_string()), ("clientIP", "127.0.0.1".into())];
     let mut http = Http::of_library(seat, PATIENCE);

@@ -24,6 +24,9 @@ cluster and then killed. tests/it/cluster/raft/lost.rs opens it.
 From 0.7.0 on, troubles-stopped.tar.gz and troubles-killed.tar.gz have a single node after the story of troubles.py.
 They contain no backups and no answers.
 
+`make_data.py --access PROGRAM` writes only tests/upgrade/data/access/killed.tar.gz, which has a single node after the
+story of access.py.
+
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
@@ -39,6 +42,7 @@ import tarfile
 import time
 from pathlib import Path
 
+import access
 import content
 import java
 import outsiders
@@ -215,20 +219,41 @@ def make_troubles(release, program, end):
             else:
                 node.kill()
         expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "ended_s": int(time.time())}
-        expected.update(answers={}, subscribers={})
         troubles.set_the_same_password(node, program)
         troubles.check_files(node, end == "stopped")
-        folder = node.home / "archive"
-        shutil.copytree(node.data, folder / node.home.name)
-        (folder / "application.properties").write_text(properties)
-        (folder / "expected.json").write_text(json.dumps(expected, indent=1))
-        pack(release, f"troubles-{end}", folder, ".")
+        pack_story(release, f"troubles-{end}", node, properties, expected)
+
+
+def make_access(program):
+    with temporary_nodes(PORTS[:1], f"{PROPERTIES}nacre.auth.admin.password={content.ADMIN_PASSWORD}") as nodes:
+        [node] = nodes
+        start(nodes, program)
+        cookies = access.end_one_of_two_sessions(node)
+        eventually(log_in, nodes)
+        access.add_an_instance_after_a_password(node)
+        node.kill()
+        expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "cookies": cookies}
+        pack_story(Release("access", 5), "killed", node, PROPERTIES, expected)
+
+
+def pack_story(release, name, node, properties, expected):
+    """Packs the folder of a single node, without recorded answers."""
+    folder = node.home / "archive"
+    shutil.copytree(node.data, folder / node.home.name)
+    (folder / "application.properties").write_text(properties)
+    (folder / "expected.json").write_text(json.dumps({**expected, "answers": {}, "subscribers": {}}, indent=1))
+    pack(release, name, folder, ".")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
-    if program := parser.parse_args().unreleased:
+    parser.add_argument("--access", type=Path, metavar="PROGRAM")
+    arguments = parser.parse_args()
+    if arguments.access:
+        make_access(arguments.access.resolve())
+        return
+    if program := arguments.unreleased:
         program = program.resolve()
         level = int(re.search(r"format level (\d+)", subprocess.check_output([program, "--version"], text=True))[1])
         release = Release(f"level-{level}", level)

@@ -49,6 +49,11 @@ pub(crate) fn stored(config: &Config) -> u8 {
     read(&dir).unwrap_or(if has_trace(&dir) && unset(config) == ALL_AREAS { ALL_AREAS } else { 0 })
 }
 
+/// Whether clients have needed a login in the last run. An import has no file that says so, but only logins bring users.
+pub(crate) fn has_guarded_clients(config: &Config, has_users: bool) -> bool {
+    read(&DataDir::at(&config.data_dir)).map_or(has_users, |areas| areas & Area::Clients as u8 != 0)
+}
+
 /// Lets `config` guard those of the `areas` that are unset. Returns whether that has changed anything.
 pub(crate) fn keep(config: &mut Config, areas: u8) -> bool {
     let kept = areas & unset(config);

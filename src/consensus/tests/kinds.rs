@@ -106,5 +106,11 @@ async fn every_kind_of_row_survives_restart_compaction_export_import_and_snapsho
     };
     let snapshot = codec::unpack(&codec::pack(&registry.agreed_rows()).unwrap()).unwrap();
     assert_eq!(install(&Registry::default(), snapshot), agreed, "a snapshot brings the agreed rows");
-    assert_eq!(install(&registry, Vec::new()), own, "a snapshot removes the agreed rows that it lacks");
+    let keeps_users = |row: &&Row| matches!(RowKind::of(row), RowKind::Users | RowKind::Roles | RowKind::Permissions);
+    let accounts: Vec<Row> = agreed.iter().filter(keeps_users).cloned().collect();
+    let mut left = [accounts.clone(), own.clone()].concat();
+    left.sort_by_key(RowKind::of);
+    assert_eq!(install(&registry, accounts), left, "a snapshot removes the agreed rows that it lacks");
+    left.retain(|row| own.contains(row) && RowKind::of(row) != RowKind::Subscriptions);
+    assert_eq!(install(&registry, Vec::new()), left, "the stored subscriptions end with the accounts");
 }

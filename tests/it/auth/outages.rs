@@ -52,7 +52,7 @@ fn logins_are_switched_on_under_a_running_client() {
     assert_eq!(site.ask_for_token("other", "secret").status, 403);
 
     assert!(!site.server.whole_log().contains("this node has users"));
-    site.server.configure("");
+    site.server.configure("nacos.core.auth.enabled=false\n");
     site.server.term_and_restart();
     assert_eq!(site.ask_for_token("shop", "secret").json()["tokenTtl"], 10);
     site.server.term();
@@ -72,7 +72,7 @@ fn without_logins_any_password_will_do_and_gains_no_right() {
         site.log_in("nacos", "nacos");
         assert_eq!(logins.map(|login| site.by(&login.token(), "POST", REGISTER).status), [403; 2]);
         assert_eq!(site.ask_for_token("nacos", "river-lamp-seven").status, 403);
-        site.server.configure(KEY);
+        site.server.configure(&format!("{KEY}nacos.core.auth.enabled=false\n"));
         site.server.term_and_restart();
     }
 }

@@ -55,7 +55,7 @@ fn changes_of_permissions_take_effect_at_once() {
 #[test]
 fn invalid_users_roles_and_permissions_are_refused() {
     let site = Site::start();
-    site.user("u", "pw", &[("x", "r")]);
+    site.user("u", "pw", &[("x:*:*", "r")]);
     let long = "x".repeat(51);
     for target in [
         "POST /v1/auth/users?username=&password=p".to_owned(),
@@ -65,8 +65,8 @@ fn invalid_users_roles_and_permissions_are_refused() {
         format!("POST /v1/auth/users?username={long}&password=p"),
         "PUT /v1/auth/users?username=u&newPassword=+".to_owned(),
         format!("POST /v1/auth/roles?role={long}&username=u"),
-        "POST /v1/auth/permissions?role=u&resource=x&action=x".to_owned(),
-        "POST /v1/auth/permissions?role=u&resource=x&action=wr".to_owned(),
+        "POST /v1/auth/permissions?role=u&resource=*&action=x".to_owned(),
+        "POST /v1/auth/permissions?role=u&resource=*&action=wr".to_owned(),
         "POST /v1/auth/permissions?role=u&resource=&action=r".to_owned(),
         format!("POST /v1/auth/permissions?role=u&resource={}&action=r", "x".repeat(513)),
         "DELETE /v1/auth/roles?role=ROLE_ADMIN".to_owned(),

@@ -154,7 +154,7 @@ impl Lan {
             holder.ip("link set lo up");
             holder.ip(&format!("addr add {}/24 dev eth0", address(number)));
             holder.ip("link set eth0 up");
-            let mut server = Server::prepared(&[], properties);
+            let mut server = Server::prepared(&[], &format!("nacre.auth.anonymous-from=10.98.0.0/24\n{properties}"));
             server.move_to(address(number), &["nsenter", &holder.namespace()]);
             holders.push(holder);
             server

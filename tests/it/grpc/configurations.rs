@@ -118,7 +118,7 @@ async fn each_listener_hears_of_changes_in_its_own_spelling() {
 
 #[tokio::test]
 async fn compare_and_set_beta_texts_and_rollback_work_over_both_transports() {
-    let node = Node::start();
+    let node = Node::start_with("nacos.core.auth.enabled=false\n");
     let (address, mut client) = (node.server.address(), Client::connect_lively(node.port).await);
     let with = |text: &str, md5: &str, more: Value| json!({"dataId": "a", "group": "G", "content": text, "casMd5": md5, "additionMap": more});
     client.succeed("ConfigPublishRequest", with("1", "any", json!({"type": "toml", "tag": "", "betaIps": null}))).await;

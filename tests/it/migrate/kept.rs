@@ -102,10 +102,16 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
     let status = |server: &Server, password: &str| {
         server.ask("POST", &format!("/v1/auth/login?username=nacos&password={password}")).status
     };
-    let (mut alone, printed) = moved(&source, &["--auth"], 0);
-    assert!(printed.contains("if you set one:\n  nacos\n"), "{printed}");
-    assert_eq!(status(&alone, "nacos"), 200, "without another password, applications may depend on this one");
+    let mut alone = Server::stopped(&["--auth"], |_| {});
+    migrate(&source.url, &alone.home(), &ROOT).is(0, &["NACRE_AUTH_ADMIN_PASSWORD", "allow-public-secrets"]);
+    alone.spawn();
+    assert!(alone.wait_ready().unwrap_err().contains("the password of Nacos' manual"));
     alone.kill9();
+    alone.configure("nacre.auth.allow-public-secrets=true\n");
+    alone.restart();
+    assert_eq!(status(&alone, "nacos"), 200, "applications may depend on this password");
+    alone.kill9();
+    alone.configure("");
     for given in ["first-horse", "second-horse"] {
         alone.set_variable("NACRE_AUTH_ADMIN_PASSWORD", given);
         alone.restart();

@@ -51,7 +51,7 @@ fn only_a_start_that_serves_ends_a_downtime() {
     assert_eq!(alive(&server), stopped);
     store(&["verify", &path(&server, "data")]).is(1, &["token.key"]);
 
-    server.configure("");
+    server.configure("nacos.core.auth.enabled=false");
     server.restart();
     server.term();
     assert_ne!(alive(&server), stopped, "no client has to come");

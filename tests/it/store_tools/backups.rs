@@ -143,7 +143,7 @@ fn a_download_restores_with_its_tokens_and_is_refused_once_logins_are_off() {
     assert!(restored(&["--auth"], &file).fetch(&target).text() == text);
 
     server.kill9();
-    server.configure("");
+    server.configure("nacos.core.auth.enabled=false\n");
     server.restart();
     server.fetch("/v1/backup").expect_refusal(403, "logins are off");
 }

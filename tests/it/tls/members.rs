@@ -175,7 +175,7 @@ fn a_summary_says_whether_members_use_tls() {
     let trio = certified(TRUST, &authority());
     let flags = nacre::internals::settings::Flags { home: Some(trio.servers[0].home()), ..Default::default() };
     let config = nacre::internals::settings::Config::load(&flags, []).unwrap();
-    assert_eq!(config.summary()[1..], ["logins: off", "TLS: optional, and optional between members"]);
+    assert_eq!(config.summary().last().unwrap(), "TLS: optional, and optional between members");
 }
 
 #[test]

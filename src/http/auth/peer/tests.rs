@@ -41,7 +41,8 @@ async fn a_server_that_stands_alone_asks_nobody() {
 
 #[tokio::test]
 async fn an_admin_may_what_admins_may_with_authentication_on() {
-    let world = World::of(options(true), [MEMBER]);
+    let identity = Some(("x-cluster".to_owned(), "sesame".to_owned()));
+    let world = World::of(Options { identity, ..options(true) }, [MEMBER]);
     world.user("nacos", &[ADMIN_ROLE]);
     world.user("other", &[]);
     let member = world.serve(MEMBER).await;
@@ -51,7 +52,8 @@ async fn an_admin_may_what_admins_may_with_authentication_on() {
     };
     for Route { method, path, access, .. } in ROUTES.iter().filter(|route| route.access.is_of_peers()) {
         let status = async |ip: &str, headers: &str| ask(&member.at(ip), method.as_str(), path, headers).await.status;
-        assert_ne!(status(MEMBER, "").await, 403, "{method} {path}");
+        assert_ne!(status(MEMBER, "x-cluster: sesame").await, 403, "{method} {path}");
+        assert_eq!(status(MEMBER, "").await, 403, "{method} {path}");
         assert_eq!(status(STRANGER, "").await, 403, "{method} {path}");
         assert_eq!(status(STRANGER, &bearer("other")).await, 403, "{method} {path}");
         let admitted = status(STRANGER, &bearer("nacos")).await != 403;
@@ -62,15 +64,16 @@ async fn an_admin_may_what_admins_may_with_authentication_on() {
 }
 
 #[tokio::test]
-async fn the_check_can_be_left_out_but_no_identity_can() {
+async fn without_the_check_logins_still_keep_strangers_out() {
     let identity = || Some(("x-cluster".to_owned(), "sesame".to_owned()));
     for (enabled, identity, status) in
-        [(false, None, 200), (false, identity(), 200), (true, None, 200), (true, identity(), 403)]
+        [(false, None, 200), (false, identity(), 200), (true, None, 403), (true, identity(), 403)]
     {
         let told = format!("authentication {enabled}, identity {}", identity.is_some());
         let world = World::of(Options { identity, check_peers: false, ..options(enabled) }, [MEMBER]);
         let heard = world.serve(STRANGER).await.send_body(PUSH, b"{}").await;
         assert_eq!(heard.status, status, "{told}: {}", heard.text());
+        assert_eq!(world.serve(MEMBER).await.send_body(PUSH, b"{}").await.status, 200, "{told}");
     }
 }
 

@@ -104,7 +104,7 @@ fn one_becomes_three(earlier: Duration) {
     fill(addresses[first]);
     assert!(trio.servers[first].term().success());
     // Authentication is turned off, so that the following requests need no token.
-    trio.servers[first].configure(PROPERTIES);
+    trio.servers[first].configure(&format!("{PROPERTIES}nacos.core.auth.enabled=false\n"));
     trio.servers[first].restart();
     let before = shown(addresses[first]).expect("all of it");
     assert!(trio.servers[first].term().success());
