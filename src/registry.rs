@@ -498,7 +498,7 @@ impl Registry {
                 let ends_rights = self.settings.would_end_rights(&key, setting.as_deref());
                 self.settings.apply(key, setting);
                 if ends_rights {
-                    self.subscriptions.void();
+                    self.subscriptions.note_voiding();
                 }
                 None
             }

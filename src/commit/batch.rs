@@ -165,11 +165,13 @@ impl Batch {
         let request = agreed.is_none().then_some(stamp);
         steps.retain_mut(|step| super::stamp::stamp(step, request, updater, registry));
         steps.iter().for_each(|step| self.next_ids.note(step));
+        let lines = if outcome.is_ok() { logging::SettingLine::of(&command, &steps) } else { Vec::new() };
+        self.void_subscriptions(&mut steps, registry);
         let entry = Entry {
             name: status::name(&command),
             cause,
             needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(&command),
-            lines: if outcome.is_ok() { logging::SettingLine::of(&command, &steps) } else { Vec::new() },
+            lines,
             deed: Deed::of(&command, author, agreed.is_some()),
             steps,
             outcome,
@@ -182,6 +184,22 @@ impl Batch {
             // disk or neither.
             self.position =
                 Some(Row::Setting(SettingKey::RaftPosition, Some(Arc::new(Setting::RaftPosition(position)))));
+        }
+    }
+
+    /// If one of `steps` takes a right away, lets them begin with the removal of all stored subscriptions.
+    fn void_subscriptions(&self, steps: &mut Vec<Step>, registry: &Registry) {
+        let ends_rights = |step: &Step| match step {
+            Step::Row { row: Row::Setting(key, new), .. } => registry.settings().would_end_rights(key, new.as_deref()),
+            _ => false,
+        };
+        if steps.iter().any(ends_rights) {
+            let new = self.rows().filter_map(|row| match row {
+                Row::Subscription(key, Some(_)) => Some(key.clone()),
+                _ => None,
+            });
+            let keys = registry.subscriptions().keys().into_iter().chain(new);
+            steps.splice(..0, keys.map(|key| Step::row(Row::Subscription(key, None))));
         }
     }
 

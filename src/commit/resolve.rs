@@ -94,7 +94,7 @@ pub(super) enum Source {
 }
 
 impl Step {
-    fn row(row: Row) -> Self {
+    pub(super) fn row(row: Row) -> Self {
         Step::Row { row, found: Lookup::default(), source: Source::Request { renew: false } }
     }
 

@@ -185,7 +185,8 @@ impl Worker {
         let forbidden = self.push.state().end_forbidden(service, &self.gate);
         for to in forbidden {
             let (namespace, service) = (&*service.namespace, &*service.name);
-            tracing::info!(%to, namespace, service, "a subscription has ended, because it lacks a login or a right, or its machine is refused");
+            let why = "it lacks a login or a right, or its machine is refused";
+            tracing::info!(%to, namespace, service, "a subscription has ended, because {why}");
         }
     }
 

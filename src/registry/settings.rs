@@ -198,7 +198,7 @@ impl Settings {
     }
 
     /// Whether this change could take a right or a password from somebody.
-    pub(super) fn would_end_rights(&self, key: &SettingKey, setting: Option<&Setting>) -> bool {
+    pub(crate) fn would_end_rights(&self, key: &SettingKey, setting: Option<&Setting>) -> bool {
         match (key, self.get(key).as_deref()) {
             (SettingKey::User(_), Some(before)) => setting != Some(before),
             (SettingKey::Role { .. } | SettingKey::Permission { .. }, Some(_)) => setting.is_none(),

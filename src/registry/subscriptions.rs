@@ -6,7 +6,7 @@
 //! of the first change after the restart.
 //!
 //! A stored subscription names no user, so it must be one whose right still holds. Any row that takes a right away
-//! *voids* all of them, also when the log is replayed. `push` then stores those again that are still allowed.
+//! *voids* all of them: the same write removes them. `push` then stores those again that are still allowed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -34,8 +34,7 @@ impl Subscriptions {
         self.all.read().iter().map(|(key, one)| (key.clone(), one.clone())).collect()
     }
 
-    pub(super) fn void(&self) {
-        self.all.write().clear();
+    pub(super) fn note_voiding(&self) {
         self.voidings.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -52,7 +51,7 @@ impl Subscriptions {
         };
     }
 
-    pub(super) fn keys(&self) -> Vec<SubscriptionKey> {
+    pub(crate) fn keys(&self) -> Vec<SubscriptionKey> {
         self.all.read().keys().cloned().collect()
     }
 

@@ -149,7 +149,7 @@ fn the_history_names_the_client_that_the_proxy_has_seen() {
     pass_on(&server, "6.6.6.6, 10.0.0.7", "POST /v1/cs/configs?dataId=a&group=G&content=1");
     let publish = "POST /nacos/v1/cs/configs?dataId=a&group=G&content=2 HTTP/1.0\r\nX-Forwarded-For: 6.6.6.6\r\n\r\n";
     assert!(exchange(server.address(), &(header_for("10.0.0.8") + publish)).ends_with("true"));
-    let history = pass_on(&server, "", "GET /v1/cs/history?search=accurate&dataId=a&group=G").text();
+    let history = server.fetch("/v1/cs/history?search=accurate&dataId=a&group=G").text();
     assert!(history.contains("10.0.0.7") && history.contains("10.0.0.8") && !history.contains("6.6.6.6"), "{history}");
 }
 

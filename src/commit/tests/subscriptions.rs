@@ -2,6 +2,7 @@
 //! fails for a while.
 
 use super::*;
+use crate::model::fixtures::user_row;
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
 
 type Change = (SubscriptionKey, Option<Arc<Subscription>>);
@@ -56,4 +57,20 @@ fn subscriptions_take_effect_while_the_store_is_broken() {
     batch.apply(&registry, 1, &refused, &Status::default(), None);
     let (key, one) = made(2);
     assert_eq!(registry.rows().collect::<Vec<_>>(), [Row::Subscription(key, one)]);
+}
+
+#[test]
+fn the_write_that_ends_a_right_removes_all_subscriptions() {
+    let registry = Registry::default();
+    let (key, one) = made(1);
+    for row in [user_row("u", "hash", 1), Row::Subscription(key, one)] {
+        registry.apply(row, 0, false);
+    }
+    let mut batch = Batch::default();
+    for command in [Command::Subscriptions(vec![made(2)]), Command::InstallPiece(vec![user_row("u", "other", 1)])] {
+        batch.add(request(command, 1), &registry, Stamp::default(), 1);
+    }
+    assert_eq!(batch.rows().filter(|row| matches!(row, Row::Subscription(_, None))).count(), 2);
+    batch.apply(&registry, 1, &Stored::Yes, &Status::default(), None);
+    assert_eq!((registry.subscriptions().count(), registry.subscriptions().voidings()), (0, 1));
 }

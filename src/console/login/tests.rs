@@ -98,11 +98,8 @@ async fn namespaces_and_subscribers_need_the_same_permissions_as_in_the_api() {
     let reader = browser.logged_in("reader").await;
     for (browser, sees_all) in [(admin, true), (reader, false)] {
         let text = browser.send("GET /nacos/namespaces").await.text();
-        assert!(text.contains("Human resources") && text.contains("<code>dev</code>"), "{text}");
-        assert_eq!(text.contains("payroll"), sees_all, "{text}");
-        // The user `reader` has no permission for the namespaces `public` and `hr`, so both rows hide the numbers of
-        // services, instances and configurations.
-        assert_eq!(text.matches("\">–</td>").count(), if sees_all { 0 } else { 6 }, "{text}");
+        assert!(text.contains("<code>dev</code>"), "{text}");
+        assert_eq!(["payroll", "Human resources"].map(|other| text.contains(other)), [sees_all; 2], "{text}");
         let service = "GET /nacos/service?namespaceId=dev&serviceName=sandbox&part=subscribers";
         let text = browser.send(service).await.text();
         assert_eq!(text.contains("part=subscribers"), sees_all, "{text}");

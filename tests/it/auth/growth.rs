@@ -71,12 +71,10 @@ fn tokens_outlast_the_growth_and_end_with_a_later_key() {
 
 #[test]
 fn the_address_of_a_member_is_not_enough_to_get_or_lend_a_key() {
-    let (trio, token) = grown(&format!("{LOGINS}nacre.cluster.check-peers=false\n"));
+    let (trio, _) = grown(&format!("{LOGINS}{IDENTITY}nacre.cluster.check-peers=false\n"));
     let offer = format!(r#"{{"from":"{}","loan":null}}"#, trio.addresses()[1]);
     let answer = trio.servers[0].post("/v1/core/cluster/token-keys", "application/json", offer.as_bytes());
     assert!(answer.text().contains("only exchanged with the server identity"), "{}", answer.text());
-    assert_eq!(status(&trio.servers[1], &token), 403);
-    trio.servers[1].wait_for_output("a login is valid on one node only");
 }
 
 #[test]

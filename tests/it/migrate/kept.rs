@@ -119,7 +119,8 @@ fn the_default_password_is_named_and_gives_way_to_the_given_one() {
         alone.kill9();
     }
 
-    let properties = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=first-horse\n";
+    let properties = "nacos.core.auth.enabled=true\nnacre.auth.admin.password=first-horse\n\
+        nacos.core.auth.server.identity.key=x-member\nnacos.core.auth.server.identity.value=maple-river-stone-42\n";
     let mut trio = Trio::stopped(properties);
     migrate(&source.url, &trio.servers[2].home(), &ROOT).is(0, &[]);
     trio.start_again(&[0, 1, 2]);
