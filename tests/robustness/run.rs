@@ -57,7 +57,7 @@ fn properties(schedule: &Schedule) -> String {
         "nacos.core.auth.enabled=true\nnacre.auth.admin.password={PASSWORD}\n\
          nacos.core.auth.default.token.expire.seconds=10000000"
     );
-    let auth = if schedule.has_auth { &auth } else { "" };
+    let auth = if schedule.has_auth { &auth } else { "nacos.core.auth.enabled=false" };
     format!(
         "nacre.store.durability={durability}\nnacre.restore.max-downtime-ms={MAX_DOWNTIME_MS}\n\
          nacre.grpc.member-lost-ms={MEMBER_LOST_MS}\n\
