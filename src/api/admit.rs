@@ -132,7 +132,7 @@ impl Admitted {
 
     /// Adds whether the request has come over `conn` from another machine.
     pub(crate) fn over(self, conn: &Conn) -> Self {
-        Self { is_remote: conn.origin().is_remote(), ..self.sent_by(conn.origin().caller()) }
+        Self { is_remote: conn.origin().is_remote(), caller: conn.origin().caller(), ..self }
     }
 
     /// Adds the machine that has sent the request.

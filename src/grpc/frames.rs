@@ -101,19 +101,20 @@ impl Message {
     /// and `list` is that value.
     pub(super) fn with_list(kind: &str, mut json: Vec<u8>, list: DatedList) -> Self {
         json.pop();
+        let start = Payload::new(kind, json);
         if list.is_large() {
-            return Self::new(&Payload::new(kind, json), list.pieces(), Bytes::from_static(b"}"));
+            return Self::new(&start, &[], list.pieces(), Bytes::from_static(b"}"));
         }
-        Payload::new(kind, list.with_text(|[before, time, after]| [&*json, before, time, after, b"}"].concat())).into()
+        list.with_text(|[before, time, after]| Self::copied(&start, &[before, time, after, b"}"]))
     }
 
     /// Creates a message with the text of a configuration. `json` is an object up to the value of its last field, and
     /// `text` is that value. Fails if the message is too large for clients.
     pub(super) fn with_text(kind: &str, json: Vec<u8>, text: Bytes) -> Result<Self> {
         let message = if text.len() > SHORT_BYTES {
-            Self::new(&Payload::new(kind, json), [text, Bytes::new(), Bytes::new()], Bytes::from_static(b"}"))
+            Self::new(&Payload::new(kind, json), &[], [text, Bytes::new(), Bytes::new()], Bytes::from_static(b"}"))
         } else {
-            Payload::new(kind, [&*json, &text, b"}"].concat()).into()
+            Self::copied(&Payload::new(kind, json), &[&text, b"}"])
         };
         match message.len() {
             ..=MAX_MESSAGE_BYTES => Ok(message),
@@ -123,15 +124,22 @@ impl Message {
         }
     }
 
-    /// Creates a message whose JSON text is that of `start`, followed by `list` and `end`.
-    fn new(start: &Payload, list: [Bytes; 3], end: Bytes) -> Self {
-        let json_bytes = start.json().len() + list.iter().map(Bytes::len).sum::<usize>() + end.len();
+    /// Creates a message of one piece, whose JSON text is that of `start`, followed by `rest`.
+    fn copied(start: &Payload, rest: &[&[u8]]) -> Self {
+        Self::new(start, rest, Default::default(), Bytes::new())
+    }
+
+    /// Creates a message whose JSON text is that of `start`, followed by a copy of `short`, and by `list` and `end`.
+    fn new(start: &Payload, short: &[&[u8]], list: [Bytes; 3], end: Bytes) -> Self {
+        let copied_bytes = start.json().len() + short.iter().map(|part| part.len()).sum::<usize>();
+        let json_bytes = copied_bytes + list.iter().map(Bytes::len).sum::<usize>() + end.len();
         let envelope = start.envelope(json_bytes);
-        let mut first = Vec::with_capacity(PREFIX_BYTES + envelope.len() + start.json().len());
+        let mut first = Vec::with_capacity(PREFIX_BYTES + envelope.len() + copied_bytes);
         first.put_u8(0);
         first.put_u32(u32::try_from(envelope.len() + json_bytes).unwrap_or(u32::MAX));
         first.put_slice(&envelope);
         first.put_slice(start.json());
+        short.iter().for_each(|part| first.put_slice(part));
         let [before, time, after] = list;
         Self { pieces: [first.into(), before, time, after, end] }
     }
@@ -155,7 +163,7 @@ impl Message {
 
 impl From<Payload> for Message {
     fn from(payload: Payload) -> Self {
-        Self::new(&payload, Default::default(), Bytes::new())
+        Self::copied(&payload, &[])
     }
 }
 

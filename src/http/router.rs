@@ -113,7 +113,7 @@ impl Router {
         }
         let switches = self.app.switches();
         let (index, found) = self.find(&head, &conn, &switches);
-        if self.shows_network(index, &head) {
+        if conn.origin().is_remote() && self.shows_network(index, &head) {
             self.app.note_request(&conn);
         }
         let reply = match found {

@@ -87,6 +87,8 @@ pub(crate) struct Origin {
     socket: SocketAddr,
     /// Whether `socket` is on another machine.
     is_remote: bool,
+    /// The caller of a request that has come through no proxy.
+    direct: Caller,
     proxies: Arc<Proxies>,
     /// `None` unless `socket` is a trusted proxy.
     trust: Option<Box<Trust>>,
@@ -120,7 +122,16 @@ impl Origin {
     pub(crate) fn new(socket: SocketAddr, proxies: &Arc<Proxies>) -> Self {
         let networks = Arc::clone(&proxies.networks.read());
         let trust = is_within(&networks, socket.ip()).then(|| Box::new(Trust { networks, claims: Mutex::default() }));
-        Self { socket, is_remote: false, proxies: Arc::clone(proxies), trust, is_marked: AtomicBool::new(false) }
+        let ip = socket.ip().to_canonical();
+        let direct = if SIDECAR.contains(&ip) { Caller::At(ip) } else { Caller::Local };
+        Self {
+            socket,
+            is_remote: false,
+            direct,
+            proxies: Arc::clone(proxies),
+            trust,
+            is_marked: AtomicBool::new(false),
+        }
     }
 
     /// Finds out whether `stream` comes from another machine. A program that connects to its own machine does so from
@@ -128,7 +139,11 @@ impl Origin {
     pub(super) fn of(self, stream: &TcpStream) -> Self {
         let ip = self.socket.ip().to_canonical();
         let is_remote = !ip.is_loopback() && stream.local_addr().is_ok_and(|own| own.ip().to_canonical() != ip);
-        Self { is_remote, ..self }
+        if is_remote { self.of_other_machine() } else { self }
+    }
+
+    fn of_other_machine(self) -> Self {
+        Self { is_remote: true, direct: Caller::At(self.socket.ip().to_canonical()), ..self }
     }
 
     /// Whether the client, or the proxy in front of it, is on another machine.
@@ -142,7 +157,7 @@ impl Origin {
     pub(super) fn handed_over(&self) -> Self {
         let copy = |trust: &Trust| Trust { networks: trust.networks.clone(), claims: Mutex::new(*trust.claims.lock()) };
         let (trust, proxies) = (self.trust.as_deref().map(copy).map(Box::new), Arc::clone(&self.proxies));
-        Self { socket: self.socket, is_remote: self.is_remote, proxies, trust, is_marked: AtomicBool::new(false) }
+        Self { proxies, trust, is_marked: AtomicBool::new(false), ..*self }
     }
 
     /// Returns the address of the client.
@@ -162,17 +177,23 @@ impl Origin {
     /// proxy that names a loopback address means its own machine.
     #[inline]
     pub(crate) fn caller(&self) -> Caller {
-        let socket = self.socket.ip().to_canonical();
-        let direct = if self.is_remote || SIDECAR.contains(&socket) { Caller::At(socket) } else { Caller::Local };
+        if self.trust.is_none() && !self.is_marked.load(Ordering::Relaxed) {
+            self.direct
+        } else {
+            self.proxied_caller()
+        }
+    }
+
+    fn proxied_caller(&self) -> Caller {
         let claims = self.trust.as_ref().map(|trust| *trust.claims.lock()).unwrap_or_default();
         let of_header = claims.header.map(|client| Forwarded { client: client.ip().to_canonical(), proxy: None });
         match of_header.or(claims.forwarded) {
             Some(Forwarded { client, proxy }) if client.is_loopback() && !SIDECAR.contains(&client) => {
-                proxy.map_or(direct, Caller::At)
+                proxy.map_or(self.direct, Caller::At)
             }
             Some(Forwarded { client, .. }) => Caller::At(client),
-            None if self.is_marked.load(Ordering::Relaxed) => Caller::Behind(socket),
-            None => direct,
+            None if self.is_marked.load(Ordering::Relaxed) => Caller::Behind(self.socket.ip().to_canonical()),
+            None => self.direct,
         }
     }
 

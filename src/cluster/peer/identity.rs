@@ -47,7 +47,9 @@ pub(super) fn rebuff_status(status: u16, headers: &HeaderMap) -> Option<u16> {
 /// Decides about a request for `path`. Those of clients and of Nacos nodes always pass.
 #[inline]
 pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Result<(), Rebuff> {
-    let Some(source) = headers.get(REQUEST_SOURCE) else { return Ok(()) };
+    // For the few headers of a client, comparing their names is cheaper than hashing this one.
+    let name = headers.keys().find(|name| **name == REQUEST_SOURCE);
+    let Some(source) = name.and_then(|name| headers.get(name)) else { return Ok(()) };
     // No outdated member knows the header. An upgraded one is heard at once, and any member's report says what it is.
     let may_be_outdated = !headers.contains_key(HEADER) && !path.ends_with(super::request::REPORT);
     if may_be_outdated && source.to_str().is_ok_and(|source| members.is_outdated(source)) {

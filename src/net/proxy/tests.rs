@@ -56,7 +56,8 @@ fn only_a_trusted_proxy_names_the_caller_and_its_loopback_is_its_own() {
         ("10.0.0.1", "accept", "", "10.0.0.1"),
     ] {
         let socket = SocketAddr::new(from.parse().unwrap(), 5);
-        let origin = Origin { is_remote: from.starts_with("10."), ..Origin::new(socket, &proxies) };
+        let origin = Origin::new(socket, &proxies);
+        let origin = if from.starts_with("10.") { origin.of_other_machine() } else { origin };
         origin.note_reported([127, 0, 0, 1].into());
         origin.note_request([header].into_iter(), || (header == FORWARDED_FOR).then_some(value.as_bytes()).into_iter());
         assert_eq!(origin.caller().to_string(), expected, "{from} {header}: {value}");
