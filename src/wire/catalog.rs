@@ -73,7 +73,7 @@ pub(crate) fn service<'a>(
         default_port: 80,
         default_check_port: 80,
         use_ip_port4_check: part.settings.use_instance_port,
-        metadata: ClusterMetadataJson(&part.settings),
+        metadata: ClusterMetadataJson(part.settings),
         sitegroup: "",
         def_ckport: part.settings.check_port,
         empty: part.empty,

@@ -1,7 +1,7 @@
 //! Ends a session of the console on this node and on its peers.
 //!
 //! The [ended sessions](crate::auth::logouts) are kept in the file [`LOGOUTS`], as JSON. Members tell each other of them in
-//! their [offers](super::offers), so one that was down learns of them when it starts.
+//! their [offers], so one that was down learns of them when it starts.
 
 use std::io::{ErrorKind, Write as _};
 use std::sync::Arc;
