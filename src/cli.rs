@@ -21,12 +21,14 @@ pub(crate) mod store;
 mod terminal;
 mod usage;
 pub(crate) mod user;
+mod whereabouts;
 
 use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::configs::flags::ConfigsFlags;
@@ -203,6 +205,14 @@ fn parse() -> Result<Cli, clap::Error> {
     let mut cli = Cli::from_arg_matches(&given)?;
     if let (Some(Command::Drill { watch, .. }), Some(drill)) = (&mut cli.command, given.subcommand_matches("drill")) {
         watch.narrow(drill);
+    }
+    let target = match &mut cli.command {
+        Some(Command::Load { flags, .. }) => &mut flags.target,
+        Some(Command::Drill { flags, .. }) => &mut flags.target,
+        _ => return Ok(cli),
+    };
+    if given.subcommand().is_some_and(|(_, flags)| flags.value_source("server") != Some(ValueSource::CommandLine)) {
+        target.server = whereabouts::url(None, None).map_err(|error| clap::Error::raw(ErrorKind::Io, error))?;
     }
     Ok(cli)
 }

@@ -38,6 +38,8 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(3);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The login routes in the order in which they are tried. Nacos 3 may lack the first one.
 const LOGINS: [&str; 2] = ["/v1/auth/users/login", "/v3/auth/user/login"];
+/// A node that requires TLS has these words in its answer to a plain request.
+const ONLY_HTTPS: &str = "only accepts https";
 /// A message repeats at most this many characters of an answer.
 const QUOTED_CHARS: usize = 200;
 
@@ -202,6 +204,9 @@ impl Client {
             };
             client.http = Connections::to(&client.endpoint, attempt.0)?;
         }
+        if client.greeting.as_ref().is_ok_and(|reply| reply.is_bad_request() && reply.says(ONLY_HTTPS)) {
+            return Err(Error::Input(format!("{} only accepts TLS; begin its URL with https://", client.place())));
+        }
         if client.endpoint.context.is_none() {
             client.try_without_context();
         }
@@ -267,6 +272,10 @@ impl Client {
             }
             if reply.status == 503 || reply.location.is_some() {
                 return Err(Error::Unavailable(failed(&reply)));
+            }
+            // Nacos 1.x answers a wrong password with the status 500 at times.
+            if !reply.is_ok() && !reply.is_denied() && reply.status != 500 {
+                return Err(Error::Denied(failed(&reply)));
             }
             if !reply.is_ok() {
                 return Err(Error::Denied(failed(&format_args!("check {flag} and the password ({reply})"))));

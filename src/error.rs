@@ -81,13 +81,18 @@ pub(crate) fn without_passwords(text: &str) -> String {
     text.split(' ').map(|word| mask(word).unwrap_or_else(|| word.to_owned())).collect::<Vec<_>>().join(" ")
 }
 
-/// Escapes the control characters of a text, for example a line break as `\n`. Every text that comes from a client or a
+/// Whether a character is a command to a terminal, ends a line, or reverses the text behind it.
+pub(crate) fn steers(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes the characters of a text that [`steers`] finds, for example a line break as `\n`. Every text that comes from a client or a
 /// file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a log, or send
 /// commands to a terminal.
 pub(crate) fn one_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {
-        if c.is_control() {
+        if steers(c) {
             line.extend(c.escape_default());
         } else {
             line.push(c);

@@ -16,6 +16,7 @@
 //! The path of a source file resembles the URL path: `http/ns/instance.rs` handles `/v1/ns/instance`.
 
 pub(crate) mod actuator;
+mod aim;
 mod answered;
 pub(crate) mod auth;
 mod availability;

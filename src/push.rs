@@ -319,7 +319,7 @@ impl Push {
                 ip: client.address.ip().to_canonical().to_string(),
                 port: client.address.port(),
                 agent: client.agent.to_string(),
-                app: client.app.to_string(),
+                app: client.app().to_owned(),
                 service: service.name.to_string(),
             });
         });

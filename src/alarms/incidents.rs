@@ -38,7 +38,7 @@ use super::{Node, misses};
 use crate::commit::date_ms;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Database, Journal};
-use crate::model::journal::{Action, Entry, Suspect, Why};
+use crate::model::journal::{Action, Entry, MARKED_UNHEALTHY, Suspect, Why};
 use crate::model::rejection::Rejection;
 use crate::model::{ServiceKey, is_app_name};
 use crate::os::task::spawn_blocking;
@@ -131,12 +131,28 @@ pub(crate) struct Ended {
     pub(crate) instance: String,
     pub(crate) cause: Why,
     pub(crate) rejection: Option<Rejection>,
+    is_orderly: bool,
+}
+
+impl Ended {
+    /// Whether a request has set its health. Every other request that ends an instance is orderly.
+    pub(crate) fn is_marked(&self) -> bool {
+        self.cause == Why::Request && !self.is_orderly
+    }
+
+    /// Returns why it has ended, as the end of a sentence.
+    pub(crate) fn explained(&self) -> &'static str {
+        let cause = if self.is_marked() { MARKED_UNHEALTHY } else { self.cause.explained() };
+        self.rejection.map_or(cause, Rejection::explained)
+    }
 }
 
 /// Completes the `entry` about the beginning of an incident.
 fn explained(entry: Entry, detail: String, ended: Option<Ended>) -> Entry {
-    let Some(Ended { instance, cause, rejection }) = ended else { return Entry { detail, ..entry } };
-    Entry { instance: Some(instance), cause: Some(cause), detail: Rejection::append(detail, rejection), ..entry }
+    let Some(ended) = ended else { return Entry { detail, ..entry } };
+    let is_exact = ended.is_marked() || ended.rejection.is_some();
+    let detail = if is_exact { format!("{detail}, {}", ended.explained()) } else { detail };
+    Entry { instance: Some(ended.instance), cause: Some(ended.cause), detail, ..entry }
 }
 
 fn now(node: &impl Node) -> Now {

@@ -59,10 +59,11 @@ pub(crate) struct Actuator {
     pub collect: Collect,
 }
 
-/// A request to change where this node reads the list of cluster members from.
+/// A request about where this node reads the list of cluster members from.
 pub(crate) struct SwitchLookup {
-    /// Where to read the list of members from now on: the file `cluster.conf` or an address server.
-    pub to: Lookup,
+    /// Where to read the list of members from now on: the file `cluster.conf` or an address server. `None` keeps the
+    /// source, and fails unless the node has taken up what the file has now.
+    pub to: Option<Lookup>,
     /// Receives the result of the change. If the node can't read the list of members from the new source, the result is
     /// an error, and the node keeps the old source.
     pub outcome: oneshot::Sender<Result<()>>,

@@ -18,6 +18,7 @@ pub(crate) mod details;
 mod diff;
 mod goals;
 mod hotfixes;
+mod keep;
 pub(crate) mod listen;
 mod plan;
 pub(crate) mod preload;

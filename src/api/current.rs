@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::App;
 use crate::consensus::Consensus;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::os::task::erased;
 
 /// How long a request waits, which is enough for an election. Clients wait for 3 s.
@@ -58,6 +58,8 @@ pub(crate) struct Rounds {
     /// Whether a round exists that has not begun yet.
     is_planned: AtomicBool,
     asking: tokio::sync::Mutex<()>,
+    /// See [`turn_to_merge`].
+    merging: tokio::sync::Mutex<()>,
 }
 
 impl Rounds {
@@ -100,6 +102,21 @@ pub(super) fn is_led(app: &App) -> bool {
     let Some(group) = app.consensus.as_ref().filter(|group| group.has_leader()) else { return false };
     let link = || app.cluster.as_ref()?.peers().links.get(&group.state()?.leader?);
     link().is_none_or(|link| link.pulse().is_none_or(|pulse| !pulse.is_unled))
+}
+
+/// Fails unless this node is current.
+pub(super) async fn require(app: &App) -> Result<()> {
+    match standing(app).await {
+        Standing::Current => Ok(()),
+        stale => Err(stale.refusal()),
+    }
+}
+
+/// Lets a request merge its change with agreed data, for which no Raft command does that. The data are current, and no
+/// other request to this node merges until the guard is dropped.
+pub(super) async fn turn_to_merge(app: &App) -> Result<MutexGuard<'_, ()>> {
+    require(app).await?;
+    Ok(app.rounds.merging.lock().await)
 }
 
 pub(crate) async fn is_current(app: &App) -> bool {

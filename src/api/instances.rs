@@ -185,10 +185,22 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     Ok(())
 }
 
-/// Changes an instance, see [`Request::update`].
+/// Changes the instances at an address, see [`Request::updates`].
 pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, verb: Verb) -> Result<()> {
-    let command = request.update(&app.registry, verb)?;
-    api::change(app, admitted, command).await.map(drop)
+    // A member that is behind may lack a persistent instance. It would then replace it, or add a twin.
+    let may_be_persistent = !(request.names_kind && request.key.ephemeral);
+    if may_be_persistent && app.has_group() && !request.finds_any(&app.registry, verb)? {
+        match current::standing(app).await {
+            Standing::Current => {}
+            // Some clients register by this request, which needs no majority.
+            Standing::Unsure if request.key.ephemeral => {}
+            stale => return Err(stale.refusal()),
+        }
+    }
+    for command in request.updates(&app.registry, verb)? {
+        api::change(app, admitted, command).await?;
+    }
+    Ok(())
 }
 
 /// Fails unless an instance of any kind has the address in `request`.
@@ -198,28 +210,25 @@ pub(crate) fn require(app: &App, _: &Admitted, request: &Request) -> Result<()> 
     if is_known { Ok(()) } else { Err(Refusal::UnknownInstance.about("")) }
 }
 
-/// Removes an instance that belongs to no connection of the caller.
-pub(crate) async fn deregister(app: &App, admitted: &Admitted, request: Request) -> Result<()> {
-    // A member that is behind would not find a persistent instance in its cluster, and so remove nothing.
-    if !request.key.ephemeral && request.search.goes_on(&app.registry, &request.key, Choice::Named) {
+/// Removes an instance that belongs to no connection of the caller. If an operator names no kind, and the address has no
+/// instance of the usual one, the other kind is meant.
+pub(crate) async fn deregister(app: &App, admitted: &Admitted, mut request: Request) -> Result<()> {
+    let find = |choice| request.search.meant(&app.registry, request.key.clone(), choice);
+    let is_missing = || find(Choice::Named).map(|key| !meant::exists(&app.registry, &key));
+    // A member that is behind would not find a persistent instance, and so remove nothing.
+    if !request.names_kind && !request.is_of_library && is_missing()? {
         match current::standing(app).await {
             Standing::Current => {}
+            // The request repeats the removal of an ephemeral instance, which needs no majority.
+            Standing::Unsure if app.registry.fact(&request.key).is_some() => {}
             stale => return Err(stale.refusal()),
         }
+        request.key = find(Choice::NamedFirst)?;
+    } else if !request.key.ephemeral && request.search.goes_on(&app.registry, &request.key, Choice::Named) {
+        current::require(app).await?;
     }
     let command = request.removal(&app.registry)?;
     api::change(app, admitted, command).await.map(drop)
-}
-
-/// Removes the instance of the kind that `request` names, or else that of the other kind.
-pub(super) async fn deregister_any_kind(app: &App, admitted: &Admitted, mut request: Request) -> Result<()> {
-    let find = |choice| request.search.meant(&app.registry, request.key.clone(), choice);
-    if !meant::exists(&app.registry, &find(Choice::Named)?) {
-        // This lets a member catch up, because it may not have a persistent instance yet.
-        current::standing(app).await;
-        request.key = find(Choice::NamedFirst)?;
-    }
-    deregister(app, admitted, request).await
 }
 
 /// Takes back all that operators have set for the instance of a connected client.

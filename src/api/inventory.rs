@@ -11,7 +11,7 @@ use super::services::{self, Service};
 use super::survey::Replies;
 use super::{Admitted, App};
 use crate::alarms::misses;
-use crate::auth::access::{Names, READ_NAMESPACE};
+use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::error::{Error, Result};
 use crate::model::address::is_same;
 use crate::model::journal::{Kind, Subject};
@@ -47,13 +47,34 @@ pub(crate) fn list(app: &App, admitted: &Admitted, scope: &Scope) -> Result<Vec<
 
 /// Returns the instances at a host in any of its spellings, on one port or on all.
 pub(crate) fn at(app: &App, admitted: &Admitted, scope: &Scope, host: &str, port: Option<i32>) -> Result<Vec<Found>> {
-    let is_there = |slot: &Slot| port.is_none_or(|port| port == slot.port()) && is_same(host, slot.ip());
+    let is_there = |slot: &Slot| is_at(slot, host, port);
     let mut found = Vec::new();
     for service in scope.services(app, admitted)? {
         let name = || name_of(service.key());
         found.extend(instances(&service, is_there).into_iter().map(|instance| Found { service: name(), instance }));
     }
     Ok(found)
+}
+
+fn is_at(slot: &Slot, host: &str, port: Option<i32>) -> bool {
+    port.is_none_or(|port| port == slot.port()) && is_same(host, slot.ip())
+}
+
+/// Returns a service with an instance at an address that the caller may read, in `namespace` or else in any other.
+pub(crate) fn service_at(
+    app: &App,
+    admitted: &Admitted,
+    namespace: &str,
+    host: &str,
+    port: Option<i32>,
+) -> Option<Name> {
+    let has_it = |service: &Arc<Service>| {
+        service.any(|slot| is_at(slot, host, port)) && admitted.would_have(app, READ, || Names::of(service.key()))
+    };
+    let found = services::all(app).into_iter().filter(has_it);
+    found
+        .min_by_key(|service| (*service.key().namespace != *namespace, service.key().clone()))
+        .map(|one| name_of(one.key()))
 }
 
 /// Describes a service if it exists. The `replies` name its subscribers.

@@ -150,7 +150,7 @@ pub(crate) async fn register(app: &App, given: Given) -> Result<()> {
 }
 
 pub(crate) async fn deregister(app: &App, given: Given) -> Result<()> {
-    instances::deregister_any_kind(app, &admitted(), given.request()?).await
+    instances::deregister(app, &admitted(), Request { names_kind: false, ..given.request()? }).await
 }
 
 impl Asked {

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::api::{self, Admitted, App};
+use tokio::sync::oneshot;
+
+use crate::api::{self, Admitted, App, SwitchLookup, current};
 use crate::cluster::ownership::Owner;
 pub(crate) use crate::consensus::{GROUP, GroupState};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::command::{Command, SwitchChange};
+use crate::settings::Lookup;
+use crate::wire::switches;
 
 /// Returns the state of the Raft group, or `None` if this node is in none.
 pub(crate) fn group_state(app: &App) -> Option<GroupState> {
@@ -44,6 +48,14 @@ pub(crate) async fn leave(app: &App, _: &Admitted, addresses: Vec<String>, notif
     app.consensus.iter().for_each(|group| group.members_changed());
 }
 
+/// Sends a request to the task that follows the list of members, see [`SwitchLookup`].
+pub(crate) async fn ask_lookup(app: &App, to: Option<Lookup>) -> Result<()> {
+    let (outcome, answer) = oneshot::channel();
+    // If that task has ended, `outcome` is dropped, and the wait for the answer fails.
+    let _ = app.switch_lookup.send(SwitchLookup { to, outcome }).await;
+    answer.await.unwrap_or_else(|_| Err(Error::Unavailable("this node is stopping".into())))
+}
+
 /// Makes a snapshot of the Raft group. A node without a group has nothing to do.
 pub(crate) async fn make_snapshot(app: &App, _: &Admitted) -> Result<()> {
     match &app.consensus {
@@ -52,6 +64,17 @@ pub(crate) async fn make_snapshot(app: &App, _: &Admitted) -> Result<()> {
     }
 }
 
-pub(crate) async fn change_switch(app: &App, admitted: &Admitted, change: SwitchChange) -> Result<()> {
-    api::change(app, admitted, Command::Switch(change)).await.map(drop)
+/// Gives the switch `entry` a new value. With `debug`, only this node has it, until the next change.
+pub(crate) async fn change_switch(
+    app: &App,
+    admitted: &Admitted,
+    (entry, value): (&str, &str),
+    debug: bool,
+) -> Result<()> {
+    let change = |switch| api::change(app, admitted, Command::Switch(SwitchChange { switch, debug }));
+    if let Some(switch) = switches::parse(entry, value)? {
+        return change(switch).await.map(drop);
+    }
+    let _turn = current::turn_to_merge(app).await?;
+    change(switches::with_one(&app.registry.settings().stored_switches(), entry, value)?).await.map(drop)
 }

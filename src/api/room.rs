@@ -193,11 +193,16 @@ pub(super) async fn yield_to_stragglers(app: &App) {
 
 /// Fails if no majority has the space for a publication. It `grows` if it adds to the current texts.
 fn check_publication(app: &App, grows: bool) -> Result<()> {
-    let Some(disk) = disks(app).tight else { return Ok(()) };
+    lack_of_space(app, grows).map_or(Ok(()), |why| Err(refusal(app, &why)))
+}
+
+/// Returns why [`check_publication`] would fail.
+pub(super) fn lack_of_space(app: &App, grows: bool) -> Option<String> {
+    let disk = disks(app).tight?;
     if refuses(app) && app.commit.status().failure().is_none() && (grows || disk.limits.fullness == Fullness::Full) {
-        return Err(refusal(app, &with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.whose()))));
+        return Some(with_advice(&format!("{NO_COMPACTION} on the disk of {}", disk.whose())));
     }
-    Ok(())
+    None
 }
 
 /// Waits until the copies have caught up, so that the next command of a publication fits. The publication has waited

@@ -6,12 +6,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::health_checks;
 use super::selection::Selection;
+use super::{current, health_checks};
 use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
-use crate::model::{ClusterKey, ClusterSettings, GROUP_SEPARATOR, ServiceKey, ServiceSettings, group_end};
+use crate::model::{
+    ClusterKey, ClusterSettings, GROUP_SEPARATOR, Metadata, Selector, ServiceKey, ServiceSettings, group_end,
+};
 use crate::registry::{Namespace, check_cluster_name};
 pub(crate) use crate::registry::{Protection, Service, ServiceView};
 use crate::wire::filter::Filter;
@@ -29,19 +31,47 @@ pub(crate) async fn create(app: &App, admitted: &Admitted, key: ServiceKey, sett
     api::change(app, admitted, Command::CreateService(key, settings)).await.map(drop)
 }
 
-/// Replaces the settings of a service that exists.
-pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, settings: ServiceSettings) -> Result<()> {
+/// The settings that a request names.
+pub(crate) struct NamedSettings {
+    pub(crate) protect_threshold: Option<f32>,
+    pub(crate) metadata: Option<Metadata>,
+    pub(crate) selector: Option<Selector>,
+}
+
+impl NamedSettings {
+    /// Returns these settings, with the `others` for those that are not named.
+    pub(crate) fn over(self, others: &ServiceSettings) -> ServiceSettings {
+        ServiceSettings {
+            protect_threshold: self.protect_threshold.unwrap_or(others.protect_threshold),
+            metadata: self.metadata.unwrap_or_else(|| others.metadata.clone()),
+            selector: self.selector.unwrap_or_else(|| others.selector.clone()),
+        }
+    }
+}
+
+/// Changes the named settings of a service that exists, and keeps the others.
+pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, named: NamedSettings) -> Result<()> {
     if !app.has_group() {
         require_known(app, &key)?;
     }
-    settings.checked_minimum().map_err(Error::Input)?;
+    let has_metadata = named.metadata.is_some();
+    let _turn = current::turn_to_merge(app).await?;
+    let settings = named.over(&app.registry.find_service(&key).map(|known| known.settings()).unwrap_or_default());
+    if has_metadata {
+        settings.checked_minimum().map_err(Error::Input)?;
+    }
     api::change(app, admitted, Command::UpdateService(key, settings)).await.map(drop)
 }
 
-/// Removes a service with the instances that it has now, except those of connected clients.
+/// Removes a service with the ephemeral instances that it has now, except those of connected clients. Fails if it has
+/// persistent ones, because no client would register them again.
 pub(crate) async fn delete(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
     let command = if app.has_group() {
-        Command::DeleteServiceAsOf(key, app.commit.time().stamp())
+        let asked = app.commit.time().stamp();
+        // Members of 0.7.0 resolve the entry too, so it can't have this condition.
+        current::require(app).await?;
+        app.registry.find_service(&key).map_or(Ok(()), |service| service.refuse_persistent())?;
+        Command::DeleteServiceAsOf(key, asked)
     } else {
         Command::DeleteService(key)
     };
@@ -53,14 +83,20 @@ pub(crate) async fn delete_if_empty(app: &App, admitted: &Admitted, key: Service
     api::change(app, admitted, Command::DeleteEmptyService(key)).await.map(drop)
 }
 
-/// Creates a cluster in an existing service, or replaces its settings.
+/// Creates a cluster in an existing service, or replaces its settings. Without `has_metadata`, it keeps its metadata.
 pub(crate) async fn update_cluster(
     app: &App,
     admitted: &Admitted,
     key: ClusterKey,
-    settings: ClusterSettings,
+    mut settings: ClusterSettings,
+    has_metadata: bool,
 ) -> Result<()> {
     check_cluster_key(app, &key)?;
+    let _turn = current::turn_to_merge(app).await?;
+    let known = app.registry.find_service(&key.service).and_then(|service| service.cluster(&key.name)?.settings);
+    if !has_metadata && let Some(known) = known {
+        settings.metadata = known.metadata.clone();
+    }
     let settings = health_checks::admit_settings(app, admitted, &key, settings).await?;
     api::change(app, admitted, Command::UpdateCluster(key, settings)).await.map(drop)
 }

@@ -15,6 +15,19 @@ struct Peer {
     votes: bool,
 }
 
+/// Like [`unsettled`], for a script that may have edited `cluster.conf` a moment ago.
+pub(crate) async fn unsettled_after_edits(app: &App) -> Option<String> {
+    let reason = unsettled(app);
+    if reason.is_some() || !app.is_member() {
+        return reason;
+    }
+    match super::members::ask_lookup(app, None).await {
+        // The node may have taken the edit up meanwhile.
+        Ok(()) => unsettled(app),
+        Err(error) => Some(error.message().to_owned()),
+    }
+}
+
 /// Returns the first reason why the cluster is not settled, or `None` if it is. A single node only has to be ready.
 pub(crate) fn unsettled(app: &App) -> Option<String> {
     if let Some(reason) = app.unready() {

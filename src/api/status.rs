@@ -4,11 +4,11 @@
 
 use super::incidents::{self, Form};
 use super::inventory::name_of;
-use super::{Admitted, App, configurations, journal, members, services};
+use super::{Admitted, App, configurations, current, journal, members, room, services};
 use crate::alarms::Node as _;
 use crate::auth::access::{Action, Names, READ};
-use crate::model::rejection::Rejection;
 use crate::model::release;
+use crate::model::status::ServerStatus;
 use crate::wire::inventory::{Counts, Incident, Member, NodeAlert, Start, Status};
 use crate::wire::member::state_word;
 
@@ -21,6 +21,7 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
         commit: release::COMMIT.into(),
         ready: reason.is_none(),
         reason,
+        refusal: refusal(app),
         server_status: app.status(&app.switches()).name().into(),
         members: if app.is_member() { all_members(app) } else { Vec::new() },
         counts: count(app, admitted, namespace),
@@ -28,6 +29,18 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
         incidents: open_incidents(app, admitted, namespace),
         node_alerts: node_alerts(app),
     }
+}
+
+/// Returns why valid changes would fail, for a cause that leaves the node ready because it still serves its clients.
+fn refusal(app: &App) -> Option<String> {
+    let status = app.status(&app.switches());
+    if status != ServerStatus::Up && app.obstacle().is_none() {
+        return Some(format!("an operator has set the status {}", status.name()));
+    }
+    if app.has_group() && !current::is_led(app) {
+        return Some("this member reaches no leader, which needs a majority of the members".into());
+    }
+    room::lack_of_space(app, true)
 }
 
 fn all_members(app: &App) -> Vec<Member> {
@@ -77,7 +90,7 @@ fn open_incidents(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Ve
     let describe = |one: &incidents::Incident| Incident {
         service: name_of(&one.service),
         detail: one.form.to_string(),
-        reason: one.ended.as_ref().map(|end| end.rejection.map_or(end.cause.explained(), Rejection::explained).into()),
+        reason: one.ended.as_ref().map(|end| end.explained().into()),
         since_ms: one.since_ms,
         subscribers: one.subscribers.count,
     };

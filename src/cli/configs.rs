@@ -39,7 +39,7 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
-        ConfigsCommand::Get { data_id, group } => get::run(flags, group, data_id),
+        ConfigsCommand::Get { data_id, group } => get::run(flags, group.as_deref(), data_id),
         ConfigsCommand::Check(source) => check::run(sources::to_check(flags, source)?, &mut screen),
         ConfigsCommand::Diff { source, prune, no_gitignore } => {
             let options = Options { prune: *prune, read_only: true, ..options };

@@ -1,6 +1,6 @@
 //! Implements `nacre journal`, which prints the journal of a node, or the list of a service at a past time.
 //!
-//! With `--server`, the command asks the routes of a running node. Otherwise it reads the file in the data folder.
+//! With `--server` or `NACRE_SERVER`, the command asks the routes of a running node. Otherwise it reads the file in the data folder.
 
 pub(crate) mod flags;
 mod source;
@@ -12,6 +12,7 @@ use std::time::Duration;
 use jiff::Zoned;
 
 use crate::cli::journal::flags::JournalFlags;
+use crate::cli::terminal::escaped_json;
 use crate::client::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};
@@ -166,7 +167,7 @@ impl Printer<'_> {
 
     fn entry(&mut self, entry: &Entry) -> io::Result<()> {
         if self.is_json {
-            return writeln!(self.out, "{}", serde_json::to_string(entry)?);
+            return writeln!(self.out, "{}", escaped_json(&serde_json::to_string(entry)?));
         }
         let mut entry = entry.clone();
         entry.subjects_mut().for_each(|subject| subject.namespace = self.namespaces.shown(&subject.namespace));
@@ -176,7 +177,7 @@ impl Printer<'_> {
     fn list(&mut self, key: &ServiceKey, at_ms: u64) -> Result<Verdict, Stop> {
         let past = self.source.past(key, at_ms)?;
         if self.is_json {
-            writeln!(self.out, "{}", serde_json::to_string(&past).map_err(io::Error::from)?)?;
+            writeln!(self.out, "{}", escaped_json(&serde_json::to_string(&past).map_err(io::Error::from)?))?;
         }
         let Past::Known { hosts, disabled } = &past else {
             writeln!(self.remarks, "nacre: {}", past.excuse(time::shown).unwrap_or_default())?;

@@ -73,7 +73,19 @@ pub(super) fn run(AddressFlags { address, common: flags }: &AddressFlags, enable
     let found: Vec<Found> = remote.get("/v1/inventory/instances", &params)?;
     if found.is_empty() {
         let address = address.port.map_or_else(|| address.host.clone(), |port| with_port(&address.host, port.into()));
-        terminal::remark(&format!("there is no instance at {address} in {}", flags.place()));
+        let advice = remote.near(&params).map(|found| {
+            let (flag, value) = if found.namespace_id == namespace {
+                ("--group", &found.group_name)
+            } else {
+                ("--namespace", &found.namespace_id)
+            };
+            format!(", but {found} has one; use {flag} {}", terminal::argument(value))
+        });
+        terminal::remark(&format!(
+            "there is no instance at {address} in {}{}",
+            flags.place(),
+            advice.unwrap_or_default()
+        ));
         return Ok(Verdict::Bad);
     }
     let (unchanged, due): (Vec<_>, Vec<_>) = found.into_iter().partition(|one| one.instance.enabled == enabled);
@@ -95,11 +107,26 @@ pub(super) fn run(AddressFlags { address, common: flags }: &AddressFlags, enable
     } else {
         text(&changed, unchanged.len(), state)
     })?;
+    if enabled {
+        remark_unusable(changed.iter().chain(&unchanged));
+    }
     let Some((Found { service, instance }, reason)) = failed.first() else { return Ok(Verdict::Good) };
     let more = if failed.len() > 1 { format!(" and {} more", failed.len() - 1) } else { String::new() };
     let address = with_port(&instance.ip, instance.port);
     terminal::remark(&format!("can't set {address} of {service}{more} {state}: {reason}"));
     Ok(Verdict::Bad)
+}
+
+/// Says which online instances still get no calls.
+fn remark_unusable<'f>(online: impl Iterator<Item = &'f Found>) {
+    let mut unusable = online.filter(|one| !one.instance.usable);
+    let Some(Found { service, instance }) = unusable.next() else { return };
+    let why = if instance.healthy { "has the weight 0" } else { "is unhealthy" };
+    let more = match unusable.count() {
+        0 => String::new(),
+        count => format!("; {count} more can't be used either"),
+    };
+    terminal::remark(&format!("{} of {service} is online, but {why}{more}", with_port(&instance.ip, instance.port)));
 }
 
 /// Returns the result for each instance. After a request without an answer, no further one is sent.
@@ -125,7 +152,7 @@ fn change_all(remote: &Remote, all: &[Found], enabled: bool) -> Vec<Result<(), S
     results.into_iter().map(|result| result.into_inner().unwrap_or_else(untried)).collect()
 }
 
-/// Only the route of Nacos 3 tells an ephemeral instance from a persistent one at the same address.
+/// Of the routes of 0.7.0, only that of Nacos 3 tells an ephemeral instance from a persistent one at the same address.
 fn request(Found { service, instance }: &Found, enabled: bool) -> String {
     let params = [
         ("namespaceId", &*service.namespace_id),

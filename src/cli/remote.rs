@@ -1,9 +1,11 @@
 //! Has what the commands about a running node share: their flags, their requests, and the advice for a wrong name.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
+use super::{terminal, whereabouts};
 use crate::client::endpoint::{Endpoint, Fault};
 use crate::client::namespaces::Namespaces;
 use crate::client::{Client, Login, Reply};
@@ -17,12 +19,14 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// Says where the server is, and as whom a command logs in.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct ServerFlags {
-    /// URL of the server
+    /// URL of the server [env: NACRE_SERVER] [default: http://127.0.0.1:8848]
     ///
-    /// Add the context path if it is neither /nacos nor /.
-    #[arg(long, global = true, value_name = "URL", env = "NACRE_SERVER", default_value = "http://127.0.0.1:8848")]
-    #[arg(hide_env_values = true)]
-    pub(crate) server: String,
+    /// Add the context path if it is neither /nacos nor /. In the home directory of a node, the default has its port.
+    #[arg(long, global = true, value_name = "URL")]
+    server: Option<String>,
+    /// Home directory whose settings have the port [env: NACOS_HOME] [default: .]
+    #[arg(long, global = true, value_name = "DIR", conflicts_with = "server", hide_short_help = true)]
+    home: Option<PathBuf>,
     /// User to log in as
     #[arg(long, global = true, value_name = "NAME", env = "NACRE_USERNAME", help_heading = "Authentication")]
     pub(crate) username: Option<String>,
@@ -32,6 +36,12 @@ pub(crate) struct ServerFlags {
     #[arg(long, global = true, value_name = "TEXT", env = "NACRE_PASSWORD", hide_env_values = true)]
     #[arg(help_heading = "Authentication")]
     pub(crate) password: Option<String>,
+}
+
+impl ServerFlags {
+    pub(super) fn url(&self) -> Result<String> {
+        whereabouts::url(self.server.as_deref(), self.home.as_deref())
+    }
 }
 
 /// The flags of a command about the services of one namespace.
@@ -81,7 +91,7 @@ impl Remote {
     /// Finds the node. The next step is to log in.
     pub(super) fn find(flags: &ServerFlags) -> Result<Self> {
         let login = Login::named("--username", flags.username.as_deref(), flags.password.as_deref())?;
-        Ok(Self { client: Client::find(Endpoint::parse("--server", &flags.server, true)?, login, TIMEOUT)? })
+        Ok(Self { client: Client::find(Endpoint::parse("--server", &flags.url()?, true)?, login, TIMEOUT)? })
     }
 
     /// Logs in, and returns the id of the namespace that `text` names.
@@ -124,13 +134,17 @@ impl Remote {
         })
     }
 
+    /// Asks what exists in place of something that is missing. A server that can't give advice is no further error.
+    pub(super) fn near(&self, params: &[(&str, &str)]) -> Option<Name> {
+        self.get("/v1/inventory/near", params).ok()?
+    }
+
     /// Returns the end of a sentence that says what exists in place of `asked`, or an empty text. `parameter` says what
     /// kind of name that is, as the route calls it.
     pub(super) fn advice(&self, parameter: &str, asked: &Name) -> String {
         let params =
             [("namespaceId", &*asked.namespace_id), ("groupName", &asked.group_name), (parameter, &asked.name)];
-        // The name is missing either way, so a server that can't give advice is no further error.
-        let Ok(Some(found)) = self.get::<Option<Name>>("/v1/inventory/near", &params) else { return String::new() };
+        let Some(found) = self.near(&params) else { return String::new() };
         let mut steps = Vec::new();
         for (flag, old, new) in [
             ("", &asked.name, &found.name),
@@ -138,7 +152,7 @@ impl Remote {
             ("--namespace ", &asked.namespace_id, &found.namespace_id),
         ] {
             if old != new {
-                steps.push(format!("{flag}{new}"));
+                steps.push(format!("{flag}{}", terminal::argument(new)));
             }
         }
         format!(", but {found} exists; use {}", steps.join(" "))

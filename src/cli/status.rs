@@ -12,8 +12,8 @@ use crate::wire::inventory::{Incident, Member, Start, Status};
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
 Exit codes:
-  0  the node is ready, even if it has incidents or node alerts
-  1  the node is not ready, or doesn't answer
+  0  the node is ready and accepts changes, even if it has incidents or node alerts
+  1  the node is not ready, refuses changes, or doesn't answer
   2  another error, such as a wrong password";
 
 /// Only this many incidents are printed as text, so that the rest of the status stays on the screen.
@@ -31,7 +31,7 @@ pub(super) struct StatusFlags {
     json: bool,
 }
 
-/// The verdict is bad unless the node is ready.
+/// The verdict is bad unless the node is ready and accepts changes.
 pub(super) fn run(flags: &StatusFlags) -> Result<Verdict> {
     match report(flags) {
         Err(Error::Unavailable(reason)) => {
@@ -58,7 +58,7 @@ fn report(flags: &StatusFlags) -> Result<Verdict> {
         }
     };
     terminal::print(&if flags.json { terminal::json(&status) } else { text(&place, &status) })?;
-    Ok(if status.ready { Verdict::Good } else { Verdict::Bad })
+    Ok(if status.ready && refusal(&status).is_none() { Verdict::Good } else { Verdict::Bad })
 }
 
 /// Returns the reason with which the readiness probe fails, if it does.
@@ -67,12 +67,20 @@ fn unreadiness(remote: &Remote) -> Option<String> {
     Some(reply.text()?.split_once("not in readiness: ")?.1.to_owned())
 }
 
+fn refusal(Status { refusal, server_status, .. }: &Status) -> Option<String> {
+    if server_status == "UP" {
+        refusal.clone()
+    } else {
+        Some(format!("an operator has set the status {server_status}"))
+    }
+}
+
 fn text(place: &str, status: &Status) -> String {
     let Status { version, commit, counts, .. } = status;
-    let state = match (&status.reason, &*status.server_status) {
+    let state = match (&status.reason, refusal(status)) {
         (Some(reason), _) => format!("not ready: {reason}"),
-        (None, "UP") => "ready".to_owned(),
-        (None, other) => format!("ready, but an operator has set the status {other}"),
+        (None, Some(reason)) => format!("refuses changes: {reason}"),
+        (None, None) => "ready".to_owned(),
     };
     let mut incidents: Vec<_> = status.incidents.iter().take(MAX_INCIDENTS).map(incident).collect();
     if status.incidents.len() > MAX_INCIDENTS {

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use serde::Serialize;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, one_line, steers};
 
 const WIDTH: usize = 100;
 /// The space between two columns.
@@ -16,22 +16,9 @@ const GAP: usize = 2;
 /// A table that is too wide cuts its later columns down to this width before it touches the names in its first one.
 const SHORT_CELL: usize = 24;
 
-/// Whether a character is a command to the terminal, ends a line, or reverses the text behind it.
-fn steers(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-fn escaped(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for c in text.chars() {
-        if steers(c) { safe.extend(c.escape_default()) } else { safe.push(c) }
-    }
-    safe
-}
-
 /// Escapes a text of several lines, but keeps its tabs and line ends.
 pub(super) fn escaped_lines(text: &str) -> String {
-    text.lines().map(|line| line.split('\t').map(escaped).collect::<Vec<_>>().join("\t") + "\n").collect()
+    text.lines().map(|line| line.split('\t').map(one_line).collect::<Vec<_>>().join("\t") + "\n").collect()
 }
 
 /// Writes to standard output. A reader such as `head` closes the pipe when it has seen enough, which is no error.
@@ -47,16 +34,26 @@ pub(super) fn print(text: &str) -> Result<()> {
 
 /// Writes one line to standard error. If that fails, the exit code alone has to tell.
 pub(super) fn remark(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "nacre: {}", escaped(text));
+    let _ = writeln!(io::stderr().lock(), "nacre: {}", one_line(text));
 }
 
 pub(super) fn json(value: &impl Serialize) -> String {
-    let mut safe = String::new();
-    // JSON itself only escapes the first 32 characters. All others that steer can only occur within its strings.
-    for c in serde_json::to_string_pretty(value).unwrap_or_default().chars() {
+    escaped_json(&serde_json::to_string_pretty(value).unwrap_or_default()) + "\n"
+}
+
+/// JSON itself only escapes the first 32 characters. All others that steer can only occur within its strings.
+pub(super) fn escaped_json(json: &str) -> String {
+    let mut safe = String::with_capacity(json.len());
+    for c in json.chars() {
         if steers(c) && c != '\n' { safe += &format!("\\u{:04x}", u32::from(c)) } else { safe.push(c) }
     }
-    safe + "\n"
+    safe
+}
+
+/// Returns a name as one argument of a command that the user may paste into a shell.
+pub(super) fn argument(name: &str) -> String {
+    let is_plain = name.chars().all(|c| c.is_alphanumeric() || ".-_:@".contains(c));
+    if is_plain { name.to_owned() } else { crate::console::in_shell(name) }
 }
 
 /// Formats a Unix time in ms in the zone of this machine.
@@ -68,7 +65,7 @@ pub(super) fn time(ms: u64) -> String {
 /// Returns a table with one line for each row. A cell that doesn't fit loses its middle.
 pub(super) fn table<const N: usize>(heads: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let rows = [heads.map(str::to_owned)].into_iter().chain(rows);
-    let rows: Vec<_> = rows.map(|cells| cells.map(|cell| escaped(&cell))).collect();
+    let rows: Vec<_> = rows.map(|cells| cells.map(|cell| one_line(&cell))).collect();
     let mut widths = [0; N];
     for cells in &rows {
         widths.iter_mut().zip(cells).for_each(|(most, cell)| *most = width(cell).clamp(*most, WIDTH));
@@ -105,7 +102,7 @@ pub(super) fn sentence(text: &str) -> String {
 /// Breaks a text into lines between its words, and indents all but the first.
 fn wrapped(text: &str, most: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for word in escaped(text).split(' ') {
+    for word in one_line(text).split(' ') {
         match lines.last_mut() {
             Some(line) if width(line) + 1 + width(word) <= most => line.extend([" ", word]),
             Some(_) => lines.push(padded("", GAP) + &cut(word, most - GAP)),

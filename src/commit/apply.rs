@@ -48,13 +48,18 @@ pub(super) fn apply(step: Step, cause: Cause, user: Option<&str>, registry: &Reg
         // If an earlier step has made the instance healthy, that has ended the presumption and told the subscribers.
         Step::Revive(service, slot) => slot.is_presumed_dead().then(|| {
             slot.end_presumption();
-            service.note_presumption();
+            service.drop_lists();
             Change::Presumption { service }
         }),
         Step::Conceal(service, slot, last_beat_ms, why) => slot.presume_dead(last_beat_ms, why).then(|| {
-            service.note_presumption();
+            service.drop_lists();
             Change::Presumption { service }
         }),
+        Step::NotePort(service, slot, is_closed) => {
+            slot.set_closed_port(is_closed);
+            service.drop_lists();
+            Some(Change::Put { service, slot, before: Before::Same, cause })
+        }
         Step::Renew(slot) => {
             slot.touch(now_ms);
             None

@@ -82,6 +82,7 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::TurnUnhealthy { key, .. }
         | Command::Presume { key, .. }
         | Command::Expire { key, .. }
+        | Command::CheckedPort(key, _)
         | Command::CheckedHealth { key, .. } => Reach::Instance(key),
         Command::Register(key, _) | Command::Replace(key, ..) => Reach::WholeService(&key.service),
         Command::Exchange { register, remove } => match register.iter().find(|(_, new)| new.wants_number_id()) {
@@ -89,9 +90,10 @@ fn reach(command: &Command) -> Reach<'_> {
             Some((key, _)) => Reach::WholeService(&key.service),
             None => Reach::Exchange(register, remove),
         },
-        Command::Patch(address, _) | Command::Amend(address, _) | Command::SetHealth(address, _) => {
-            Reach::WholeService(&address.service)
-        }
+        Command::Patch(address, _)
+        | Command::Amend(address, _)
+        | Command::PatchEphemeral(address, ..)
+        | Command::SetHealth(address, _) => Reach::WholeService(&address.service),
         Command::ChangeMetadata(key, ..)
         | Command::CreateService(key, _)
         | Command::UpdateService(key, _)

@@ -22,9 +22,8 @@ mod visible;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use self::instance::Keys;
 use crate::error::{Error, Result};
-use crate::model::command::{Command, Outcome, Patch, Presumption};
+use crate::model::command::{Command, Keys, Outcome, Patch, Presumption};
 use crate::model::fact::Stamp;
 use crate::model::settings::Switches;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
@@ -73,6 +72,8 @@ pub(super) enum Step {
     Revive(Arc<Service>, Arc<Slot>),
     /// Presumes an instance dead, unless it has had a heartbeat after this time. Clients don't get it while it is unhealthy.
     Conceal(Arc<Service>, Arc<Slot>, u64, Presumption),
+    /// Notes whether the port of a persistent instance has closed. This isn't written to disk.
+    NotePort(Arc<Service>, Arc<Slot>, bool),
     /// Records that the client is alive, because it has registered the instance again. This isn't written to disk.
     Renew(Arc<Slot>),
     /// Records that another node has received a heartbeat at this time. This isn't written to disk.
@@ -115,6 +116,12 @@ impl Step {
             found: Lookup { service: Some(service), slot: Some(slot) },
             source: Source::Peer { heard_ms: 0 },
         })
+    }
+
+    /// Creates the step that notes whether the port of an instance has closed, unless that is known already.
+    fn port(found: &Lookup, is_closed: bool) -> Option<Self> {
+        let slot = found.slot.as_ref().filter(|slot| slot.has_closed_port() != is_closed)?;
+        Some(Step::NotePort(found.service.clone()?, slot.clone(), is_closed))
     }
 
     /// Creates the step that follows a sign of life. Returns `None` unless the instance is presumed dead.
@@ -223,6 +230,9 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Replace(key, instance, text) => instance::replace(visible, key, instance.clone(), text),
         Command::Patch(address, patch) => instance::patch(visible, address, patch, Keys::Replaced, stamp),
         Command::Amend(address, patch) => instance::patch(visible, address, patch, Keys::Kept, stamp),
+        Command::PatchEphemeral(address, patch, keys) => {
+            instance::patch_one(visible, address.instance_key(true), patch, *keys, stamp)
+        }
         Command::ChangeMetadata(service, scope, change) => {
             instance::change_metadata(visible, service, scope, change, stamp)
         }
@@ -232,6 +242,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Presume { key, last_beat_ms, cause } => Ok(health::presume(registry, key, *last_beat_ms, *cause)),
         Command::Expire { key, last_beat_ms } => Ok(health::expire(registry, key, *last_beat_ms)),
         Command::CheckedHealth { key, healthy } => health::checked(registry, key, *healthy),
+        Command::CheckedPort(key, is_closed) => Ok(Resolved::unchecked(Step::port(&registry.look_up(key), *is_closed))),
         Command::CreateService(key, settings) => service::create(visible, key, settings),
         Command::UpdateService(key, settings) => service::update(visible, key, settings),
         Command::DeleteService(key) => service::delete(visible, key, None),
@@ -264,7 +275,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::PeerHealth(service, reported) => Ok(merge::health(registry, service, reported)),
         Command::Install(rows) => Ok(install::install(registry, rows)),
         Command::InstallPiece(rows) => Ok(install::install_piece(registry, rows)),
-        Command::Configuration(change) => configuration::resolve(registry, change),
+        Command::Configuration(change) => configuration::resolve(visible, change),
         Command::Nothing => Ok(Resolved::nothing()),
     }
 }

@@ -19,6 +19,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::Replace(..) => "replace",
         Command::Patch(..)
         | Command::Amend(..)
+        | Command::PatchEphemeral(..)
         | Command::Override(..)
         | Command::OverrideAnew(..)
         | Command::ResetOverride(_) => "patch",
@@ -27,7 +28,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::TurnHealthy(..) => "turn_healthy",
         Command::TurnUnhealthy { .. } | Command::Presume { .. } => "turn_unhealthy",
         Command::Expire { .. } => "expire",
-        Command::CheckedHealth { .. } => "checked_health",
+        Command::CheckedHealth { .. } | Command::CheckedPort(..) => "checked_health",
         Command::CreateService(..) => "create_service",
         Command::UpdateService(..) => "update_service",
         Command::DeleteService(..) | Command::DeleteServiceAsOf(..) | Command::DeleteEmptyService(_) => {

@@ -176,6 +176,8 @@ impl EncodedCommand {
             | Command::Presume { .. }
             | Command::Expire { .. }
             | Command::CheckedHealth { .. }
+            | Command::CheckedPort(..)
+            | Command::PatchEphemeral(..)
             | Command::CleanClusters(..)
             | Command::Subscriptions(_)
             | Command::Merge(_)

@@ -24,7 +24,7 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         Command::CreateService(..) | Command::UpdateService(..) | Command::DeleteService(_) => true,
         Command::DeleteEmptyService(_) | Command::DeleteServiceAsOf(..) => true,
         Command::Override(..) | Command::OverrideAnew(..) | Command::ResetOverride(_) | Command::Withdraw(_) => false,
-        Command::PutBack(..) | Command::Bury(..) => false,
+        Command::PatchEphemeral(..) | Command::PutBack(..) | Command::Bury(..) => false,
         // Raft only replicates services that are stored on disk. All other services exist only because of ephemeral
         // instances, and each node removes them on its own.
         Command::CleanService(key) => registry.find_service(key).is_some_and(|service| service.is_stored()),
@@ -36,7 +36,9 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         Command::Switch(SwitchChange { debug, .. }) => !debug,
         // The health of instances is not replicated by Raft. The node that is responsible for a service sends it to the
         // others.
-        Command::SetHealth(..) | Command::CheckedHealth { .. } | Command::PeerHealth(..) => false,
+        Command::SetHealth(..) | Command::CheckedHealth { .. } | Command::CheckedPort(..) | Command::PeerHealth(..) => {
+            false
+        }
         Command::TurnHealthy(_) | Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => {
             false
         }

@@ -21,7 +21,7 @@ pub(super) fn quoted(text: &str) -> String {
 }
 
 /// Returns `text` in single quotes, which a shell reads as one argument without interpreting any character.
-pub(super) fn in_shell(text: &str) -> String {
+pub(crate) fn in_shell(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 

@@ -361,12 +361,14 @@ words! {
     delete_more: "Delete …" / "删除……";
     delete_service: "Delete {}" / "删除 {}";
     delete_effect: "It has {} {instance|instances}. Those of Nacos 2.x and 3.x clients that keep a connection stay registered, and the service stays with them. The settings and all other instances are deleted. Running clients of 1.x register again with their next heartbeat." / "此服务有 {} 个实例。Nacos 2.x 和 3.x 客户端通过连接注册的临时实例会保留，服务也随之保留。服务设置和其他实例将被删除。仍在运行的 1.x 客户端会在下次心跳时重新注册。";
+    delete_persistent: "It can't be deleted while it has persistent instances. Remove those first." / "此服务有持久化实例，无法删除。请先移除这些实例。";
     delete_empty: "It has no instances." / "此服务没有实例。";
     edit_service: "Settings of the service" / "服务设置";
     edit_cluster: "Cluster {}" / "集群 {}";
     use_own_port: "Check the port of the instance" / "检查实例端口";
     path: "Path (HTTP)" / "路径（HTTP）";
     headers: "Headers (HTTP)" / "请求头（HTTP）";
+    expected_status: "Expected status (HTTP)" / "预期状态码（HTTP）";
     headers_hint: "name:value|name:value" / "name:value|name:value";
     mysql_user: "User (MySQL)" / "用户（MySQL）";
     mysql_password: "Password (MySQL)" / "密码（MySQL）";

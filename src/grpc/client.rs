@@ -14,8 +14,8 @@ use super::payload::Payload;
 use super::watches::Watching;
 use crate::api::Admitted;
 use crate::api::misses::Asker;
-use crate::model::Metadata;
 use crate::model::address::ip_of;
+use crate::model::{Metadata, is_app_name};
 use crate::net::conn::Conn;
 use crate::os::clock::wall_now_ms;
 use crate::push::streams::Outbox;
@@ -123,6 +123,16 @@ impl Client {
         ip_of(message.client_ip()).inspect(|reported| self.conn.origin().note_reported(*reported))
     }
 
+    /// Takes the name of the application from a request, unless the client has sent one before. The libraries for Go and
+    /// Python only name it there.
+    pub(super) fn note_app(&self, request: &Payload) {
+        if let Some(info) = self.outbox.client().filter(|info| info.app.get().is_none())
+            && let Some(name) = request.header("app").filter(|name| is_app_name(name))
+        {
+            info.app.get_or_init(|| name.into());
+        }
+    }
+
     /// Returns the address that decides about beta texts. As in Nacos, it is the one that the client has reported.
     pub(super) fn address(&self) -> IpAddr {
         self.reported.get().copied().unwrap_or(self.conn.peer().ip())
@@ -130,7 +140,7 @@ impl Client {
 
     /// Describes the client for a miss.
     pub(super) fn asker(&self) -> Asker<'_> {
-        Asker { address: self.conn.peer().ip(), app: self.outbox.client().map_or("", |info| &*info.app) }
+        Asker { address: self.conn.peer().ip(), app: self.outbox.client().map_or("", |info| info.app()) }
     }
 
     /// Keeps the login of an admitted request, if it has one.

@@ -139,7 +139,7 @@ impl Grpc {
             Listening::Yes(listener, _) => Arc::clone(listener),
             Listening::Not(waker) => {
                 waker.take().into_iter().for_each(Waker::wake);
-                let names = client.outbox.client().map_or(["", ""], |info| [&*info.app, &*info.agent]);
+                let names = client.outbox.client().map_or(["", ""], |info| [info.app(), &*info.agent]);
                 Arc::new(listen::open(&self.app, client.conn.peer().ip(), call.reader(), names, false))
             }
         };

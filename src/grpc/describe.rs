@@ -22,7 +22,7 @@ impl Connections for Grpc {
             Some(Connection {
                 address: SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
                 host: Some(Host::of_client(client.address(), info.address.ip())),
-                app: info.app.chars().take(MAX_NAME_CHARS).collect(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 since_ms: client.since_ms,
                 instances: Excerpt::whole(instances),
@@ -39,7 +39,7 @@ impl Connections for Grpc {
                 number: client.number,
                 address: SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
                 reported: client.address().to_canonical(),
-                app: info.app.chars().take(MAX_NAME_CHARS).collect(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 labels: client.labels.get().cloned().unwrap_or_default(),
                 since_ms: client.since_ms,
@@ -65,7 +65,7 @@ impl Connections for Grpc {
             }
             users.push(User {
                 host: Host::of_client(client.address(), info.address.ip()),
-                app: info.app.chars().take(MAX_NAME_CHARS).collect(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 connection: Some((
                     SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),

@@ -251,6 +251,7 @@ impl Grpc {
         }
         let admitted = decision?.at(client.conn.peer().ip()).sent_by(caller);
         client.note_caller(&admitted);
+        client.note_app(payload);
         let admitted = admitted.since(begun);
         let decoded_bytes = head.decoded_bytes(introduction.app.as_deref().unwrap_or_default())?;
         if matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE) {

@@ -5,7 +5,7 @@
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use hyper::body::Incoming;
@@ -23,7 +23,6 @@ use super::client::{Client, Introduction};
 use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
 use crate::api::admit::callers;
-use crate::model::DEFAULT_APP;
 use crate::model::return_time::return_ms;
 use crate::net::proxy::FORWARDED_FOR;
 use crate::push::streams::ClientInfo;
@@ -156,7 +155,7 @@ fn introduce(client: &Client, content: messages::Request) {
     client.outbox.introduce(ClientInfo {
         address: client.conn.peer(),
         agent: content.client_version.into(),
-        app: app.as_deref().unwrap_or(DEFAULT_APP).into(),
+        app: app.clone().map(OnceLock::from).unwrap_or_default(),
     });
     // The answer to `ServerCheckRequest` has promised this message. Newer Java clients don't connect without it.
     if content.ability_table.is_some() {

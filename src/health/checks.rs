@@ -190,11 +190,14 @@ impl Checker {
         tracing::debug!(target: "nacre::rt", number, ?result, ?reason, "a health check has ended");
         let is_silent = matches!(reason, Some(Reason::Timeout | Reason::Broken | Reason::BadAddress));
         let result = if is_silent && (self.is_cut_off)(self.clock.now_ms()) { CheckResult::Unknown } else { result };
-        let Some(command) = self.schedule.finish(number, result, &self.params.get()) else { return };
-        // If the queue is full, this result is lost. That does no harm, because one of the next checks reports the
-        // health again.
-        if self.commit.post(command).is_err() {
-            tracing::debug!("the commit queue is full; the result of a health check is dropped");
+        // The port goes first, so that no list calls the instance healthy after it has turned unhealthy.
+        let port = self.schedule.note_port(number, reason);
+        for command in port.into_iter().chain(self.schedule.finish(number, result, &self.params.get())) {
+            // If the queue is full, this result is lost. That does no harm, because one of the next checks reports it
+            // again.
+            if self.commit.post(command).is_err() {
+                tracing::debug!("the commit queue is full; the result of a health check is dropped");
+            }
         }
     }
 
@@ -217,6 +220,14 @@ impl Checker {
     }
 }
 
+/// Fails with the reason if a part of `checker` would have no effect.
+pub(crate) fn check_settings(checker: &HealthChecker) -> Result<(), String> {
+    match checker {
+        HealthChecker::Http { headers, expected_code, .. } => http::check_settings(headers, *expected_code),
+        HealthChecker::Tcp | HealthChecker::Mysql { .. } | HealthChecker::None => Ok(()),
+    }
+}
+
 /// Runs one health check. The error says why it isn't allowed.
 async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Result<Finding, Reason> {
     let (ip, port) = (job.slot.ip(), job.slot.port());
@@ -224,18 +235,14 @@ async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Result<Find
     if settings.is_some_and(|settings| !settings.may_check(ip, port)) {
         return Err(Reason::NotBound);
     }
-    let check_port = match settings {
-        Some(settings) if !settings.use_instance_port && job.kind != CheckType::Mysql => settings.check_port,
-        _ => port,
-    };
-    let address = match target::address(ip, check_port, reach).await {
+    let address = match target::address(ip, job.port(), reach).await {
         Ok(allowed) => allowed.ok_or(Reason::NotAllowed)?,
         Err(CheckResult::Unknown) => return Ok(CheckResult::Unknown.into()),
         Err(result) => return Ok(Finding::new(result, Reason::BadAddress)),
     };
     let result = match (job.kind, settings.map(|settings| &settings.checker)) {
-        (CheckType::Http, Some(HealthChecker::Http { path, headers, .. })) => {
-            Box::pin(http::check(address, ip, path, headers)).await
+        (CheckType::Http, Some(HealthChecker::Http { path, headers, expected_code })) => {
+            Box::pin(http::check(address, ip, path, headers, *expected_code)).await
         }
         (CheckType::Mysql, Some(HealthChecker::Mysql { user, pwd, cmd })) => {
             let login = mysql::Login { user: user.as_deref(), password: pwd.as_deref(), command: cmd.as_deref() };

@@ -146,7 +146,7 @@ impl<'a> Call<'a> {
         if self.is_like_2() { Dialect::Nacos2 } else { Dialect::Nacos1 }
     }
 
-    /// Returns where the request looks for the instance that it names.
+    /// Returns where a read looks for the instance that it names.
     #[inline]
     pub(super) fn search(&self) -> Search {
         // Only the routes below `/v2` and `/v3` wrap their answers. `dialect` counts them as those of Nacos 1.4.
@@ -241,8 +241,11 @@ impl<'a> Call<'a> {
     /// Returns the name of the cluster that a request is about. In Nacos, the instances of a service are divided into
     /// named clusters. The name is in the parameter `clusterName` or `cluster`. If both are missing, it is `DEFAULT`.
     pub(crate) fn cluster(&self) -> &str {
-        let given = |name| self.params.given(name);
-        given("clusterName").or_else(|| given("cluster")).unwrap_or(DEFAULT_CLUSTER)
+        self.named_cluster().unwrap_or(DEFAULT_CLUSTER)
+    }
+
+    pub(super) fn named_cluster(&self) -> Option<&str> {
+        self.params.given("clusterName").or_else(|| self.params.given("cluster"))
     }
 
     /// Returns the parameter `ip`, the address of an instance.

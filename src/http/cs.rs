@@ -24,7 +24,7 @@ use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::misses::Asker;
 use crate::api::{App, configurations};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::address::ip_of;
 use crate::model::configuration::variant::{BETA, Reader, Rule, name_for_tag, tag_in};
 use crate::model::configuration::{Condition, Configuration, Key, Kind, detail};
@@ -51,7 +51,7 @@ fn api(call: &Call<'_>) -> Api {
 }
 
 /// Whether a parameter has this word, in any case. Python writes `beta=True`, which must not remove the whole key.
-fn has(call: &Call<'_>, name: &str, word: &str) -> bool {
+pub(super) fn has(call: &Call<'_>, name: &str, word: &str) -> bool {
     call.params.raw(name).is_some_and(|value| value.eq_ignore_ascii_case(word))
 }
 
@@ -96,8 +96,14 @@ pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user })
 }
 
-fn condition(call: &Call<'_>) -> Condition {
-    publish::condition_of(header(call, CAS_MD5))
+/// Reads `casMd5`. Nacos only has the header, but a condition must never be dropped.
+fn condition(call: &Call<'_>) -> Result<Condition> {
+    match (header(call, CAS_MD5), call.params.given("casMd5")) {
+        (Some(one), Some(other)) if one != other => {
+            Err(Error::Input("the header and the parameter casMd5 differ".into()))
+        }
+        (one, other) => Ok(publish::condition_of(one.or(other))),
+    }
 }
 
 /// Makes the router wait for the step that `work` returns.
@@ -228,7 +234,7 @@ pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<S
     let kind = Kind::named(call.params.raw("type").unwrap_or_default());
     let publication = Publication { key, text: call.present("content")?.to_owned(), kind, details };
     let publication = if is_from_library(call) { publication.by_application() } else { publication };
-    let condition = condition(call);
+    let condition = condition(call)?;
     wait(call, |app, by| async move {
         publish::publish(&app, &by, vec![publication], condition).await.map(|_| Step::Answer(answer))
     })
@@ -277,7 +283,7 @@ pub(super) fn end_doubt(call: &Call<'_>) -> Result<Step> {
 fn number<T: std::str::FromStr>(text: &str, java_type: &str) -> Result<T> {
     text.trim().parse().map_err(|_| {
         let cause = super::call::not_a_number(&text.chars().take(100).collect::<String>());
-        crate::error::Error::Refused(format!(
+        Error::Refused(format!(
             "Failed to convert value of type 'java.lang.String' to required type '{java_type}'; nested exception is \
              java.lang.NumberFormatException: {cause};caused: {cause}"
         ))

@@ -127,13 +127,11 @@ fn described<'a>(call: &'a Call<'_>, service: &'a RequestedService<'_>) -> Reque
     } else {
         Purpose::Change
     };
-    // An update of Nacos 2 finds its instance whatever kind it names.
-    let finds_any_kind = *call.method == Method::PUT && call.is_like_2();
     Request {
         namespace: service.namespace,
         service: &service.name,
         purpose,
-        is_persistent: kind_matters && !finds_any_kind && !instance::is_ephemeral(call),
+        is_persistent: kind_matters && !instance::is_ephemeral(call),
         sender: call.agent_text().contains(SERVER).then(|| sender(call)),
     }
 }

@@ -26,6 +26,10 @@ fn scope(call: &Call<'_>) -> Scope {
     Scope { namespace: call.namespace().to_owned(), group: group.map(str::to_owned) }
 }
 
+fn port(call: &Call<'_>) -> Result<Option<i32>> {
+    call.params.given("port").map(|_| call.integer("port")).transpose()
+}
+
 /// Handles `GET /v1/status`.
 pub(super) fn status(call: &Call<'_>) -> Result<Step> {
     let namespace = call.params.given("namespaceId").map(str::to_owned);
@@ -41,7 +45,7 @@ pub(super) fn services(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET /v1/inventory/instances`, which finds those at `ip`, and at `port` if that is given.
 pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
     let (scope, host) = (scope(call), call.ip()?.to_owned());
-    let port = call.params.given("port").map(|_| call.integer("port")).transpose()?;
+    let port = port(call)?;
     answer(call, move |app, admitted| inventory::at(app, admitted, &scope, &host, port))
 }
 
@@ -55,8 +59,13 @@ pub(super) fn service(call: &Call<'_>) -> Result<Step> {
     })))
 }
 
-/// Handles `GET /v1/inventory/near`, which says what exists in place of a `dataId` or a `serviceName`, or else `null`.
+/// Handles `GET /v1/inventory/near`, which says what exists in place of a `dataId` or a `serviceName`, or which
+/// service has an instance at `ip` and `port`. Otherwise the answer is `null`.
 pub(super) fn near(call: &Call<'_>) -> Result<Step> {
+    if let Some(host) = call.params.given("ip").map(str::to_owned) {
+        let (namespace, port) = (call.namespace().to_owned(), port(call)?);
+        return answer(call, move |app, admitted| Ok(inventory::service_at(app, admitted, &namespace, &host, port)));
+    }
     let asked = match call.params.given("dataId") {
         Some(data_id) => Subject {
             namespace: call.namespace().to_owned(),

@@ -157,7 +157,11 @@ impl Router {
         let resolved = exact.map_or_else(|| path::resolve(sent, context), |(path, _)| Path::Inside((*path).into()));
         let path = match resolved {
             Path::Inside(path) => path,
-            Path::Outside if sent == "/" && matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) => {
+            // Nacos 3 has its console at these paths, so bookmarks and health checks ask for them.
+            Path::Outside
+                if matches!(sent, "/" | "/index.html")
+                    && matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) =>
+            {
                 // The address is relative, so it also works behind a proxy that adds a prefix.
                 return (unmatched(), Err(Reply::redirect(format!(".{context}/"))));
             }
@@ -293,6 +297,9 @@ impl Router {
         }
         if let Some(reply) = availability::send_away(&call) {
             return Ok(Step::Answer(reply));
+        }
+        if route.method != Method::GET && !route.has_only_beats() {
+            super::aim::check(&call)?;
         }
         if app.is_member() {
             if let Some(reply) = forward::ask_owner(&call, admitted).await? {

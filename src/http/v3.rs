@@ -51,7 +51,9 @@ pub(crate) fn register(call: &Call<'_>) -> Result<Step> {
     }
     v2::handle(call, &ADDRESS, |call| {
         let (named, ip, port) = (call.service()?, call.ip()?, call.integer("port")?);
-        let step = instance::beat_known(call, &named, (call.cluster(), ip, port), None, |_| Reply::success(OK))?;
+        let step = instance::beat_known(call, &named, (call.cluster(), ip, port), call.search(), None, |_| {
+            Reply::success(OK)
+        })?;
         let unknown = || Reply::failure(Failure::UnknownBeat, "the instance has to be registered first");
         Ok(step.unwrap_or_else(|| Step::Answer(unknown())))
     })

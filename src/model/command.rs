@@ -75,7 +75,8 @@ pub enum Command {
     CreateService(ServiceKey, ServiceSettings),
     /// Replaces the settings of an existing service.
     UpdateService(ServiceKey, ServiceSettings),
-    /// Removes a service with its clusters and instances. Instances of connected clients stay.
+    /// Removes a service with its clusters and instances. Instances of connected clients stay. Unless it comes from the
+    /// Raft log, it fails if the service has persistent instances.
     DeleteService(ServiceKey),
     /// Removes a service unless it has instances.
     CleanService(ServiceKey),
@@ -142,6 +143,10 @@ pub enum Command {
     Configuration(ConfigurationChange),
     /// Works like [`Patch`](Self::Patch), but keeps the keys of the metadata that it doesn't name.
     Amend(Address, Patch),
+    /// Changes some properties of the ephemeral instance at this address, also if a persistent one has it too.
+    PatchEphemeral(Address, Patch, Keys),
+    /// Reports whether the port of a persistent instance refuses its health checks, after it had accepted one.
+    CheckedPort(InstanceKey, bool),
     /// Presumes an ephemeral instance dead, so that clients don't get it. The command does nothing if a heartbeat has
     /// arrived since `last_beat_ms`.
     Presume {
@@ -152,6 +157,15 @@ pub enum Command {
         /// Why it is presumed dead.
         cause: Presumption,
     },
+}
+
+/// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keys {
+    /// They are removed, if the patch has metadata.
+    Replaced,
+    /// They stay.
+    Kept,
 }
 
 /// Why an instance is presumed dead.
@@ -176,6 +190,7 @@ impl Command {
                 | Command::Presume { .. }
                 | Command::Expire { .. }
                 | Command::CheckedHealth { .. }
+                | Command::CheckedPort(..)
                 | Command::PutBack(..)
                 | Command::Bury(..)
         );
@@ -194,6 +209,7 @@ impl Command {
             Command::Patch(address, _) | Command::Amend(address, _) | Command::SetHealth(address, _) => {
                 vec![address.instance_key(true), address.instance_key(false)]
             }
+            Command::PatchEphemeral(address, ..) => vec![address.instance_key(true)],
             Command::Override(key, _) | Command::OverrideAnew(key, _) | Command::ResetOverride(key) => {
                 vec![key.clone()]
             }
@@ -204,7 +220,10 @@ impl Command {
 
     /// Whether the command changes some properties of instances and keeps the others.
     pub(crate) fn is_partial(&self) -> bool {
-        matches!(self, Command::Patch(..) | Command::Amend(..) | Command::ChangeMetadata(..))
+        matches!(
+            self,
+            Command::Patch(..) | Command::Amend(..) | Command::PatchEphemeral(..) | Command::ChangeMetadata(..)
+        )
     }
 
     /// Returns the service that a client's request creates if it is missing.

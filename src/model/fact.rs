@@ -91,7 +91,8 @@ impl Version {
 /// A copy of an instance that one node sends to another.
 ///
 /// Raft replicates persistent instances, but not their health. So the receiver only uses the health from the copy of a
-/// persistent instance. The copy must come from the node that runs the health checks for this instance.
+/// persistent instance. The copy must come from the node that runs the health checks for this instance. Its field
+/// `enabled` is false if the checked port has closed, which 0.7.0 neither sends nor reads.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Fact {
     /// Key of the instance.

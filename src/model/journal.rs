@@ -141,6 +141,9 @@ impl Kind {
     }
 }
 
+/// Explains a [`Why::Request`] that has only set the health. It has no word of its own, because 0.7.0 couldn't read one.
+pub(crate) const MARKED_UNHEALTHY: &str = "it was marked as unhealthy";
+
 impl Why {
     /// Returns the cause as the end of a sentence.
     pub(crate) fn explained(self) -> &'static str {
@@ -328,11 +331,16 @@ impl Entry {
         if matches!(self.cause, Some(Why::Silence | Why::Peer)) { Rejection::in_detail(&self.detail) } else { None }
     }
 
+    /// Returns the reason at the end of the detail, which people see in place of the cause.
+    pub(crate) fn exact_reason(&self) -> Option<&'static str> {
+        let is_marked = self.cause == Some(Why::Request) && self.detail.ends_with(MARKED_UNHEALTHY);
+        if is_marked { Some(MARKED_UNHEALTHY) } else { self.rejection().map(Rejection::explained) }
+    }
+
     /// Returns the cause if people need to be told. Most changes come from a request, so that is only said of an outage.
-    /// A client that was rejected only seemed to be silent.
     pub(crate) fn notable_cause(&self) -> Option<Why> {
         let is_usual = self.cause == Some(Why::Request) && self.subject.kind != Kind::Outage;
-        if is_usual || self.rejection().is_some() { None } else { self.cause }
+        if is_usual || self.exact_reason().is_some() { None } else { self.cause }
     }
 }
 

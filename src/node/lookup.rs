@@ -123,6 +123,22 @@ impl MemberLookup {
         }
     }
 
+    /// Fails if `cluster.conf` has an edit that this node has not taken up, because it has just been made or is invalid.
+    pub(super) async fn check_current(&self, config: &Config) -> Result<()> {
+        if self.source != Some(Lookup::File) || config.standalone {
+            return Ok(());
+        }
+        let path = config.conf_dir().join("cluster.conf");
+        let read = spawn_blocking(move || settings::read_members(&path)).await;
+        // Anybody may ask, so the content of the file stays in the log.
+        let why = match read.map(|read| read.map(Option::unwrap_or_default)) {
+            Ok(Ok(list)) if list.is_empty() || list == config.members => return Ok(()),
+            Ok(Ok(_)) => "cluster.conf has changed, and this node has not taken that up yet",
+            Ok(Err(_)) | Err(_) => "cluster.conf can't be read; the log says why",
+        };
+        Err(Error::Unavailable(why.into()))
+    }
+
     /// Changes the source of the member list to `to`, which is the file `cluster.conf` or an address server. Applies
     /// the list that this source has now.
     ///

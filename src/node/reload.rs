@@ -71,7 +71,10 @@ impl Reload {
                 Some(list) = self.member_lookup.lists.recv() => self.member_lookup.apply_list(&mut self.config, list),
                 Some(SwitchLookup { to, outcome }) = self.switches.recv() => {
                     // Sending fails when the operator's request has been cancelled, which doesn't matter here.
-                    let _ = outcome.send(self.member_lookup.switch(&mut self.config, to).await);
+                    let _ = outcome.send(match to {
+                        Some(to) => self.member_lookup.switch(&mut self.config, to).await,
+                        None => self.member_lookup.check_current(&self.config).await,
+                    });
                 }
                 _ = renewals.tick(), if self.config.tls.certificate.is_some() => self.renew(&mut last_fault).await,
                 _ = reminders.tick(), if self.config.tls.certificate.is_some() => tls::remind(&self.config.tls),

@@ -1,7 +1,7 @@
 //! Counts the lists that are sent to connected clients, and measures how long their acknowledgements take.
 //!
-//! A list that ends without an acknowledgement has failed, whether it is overdue or replaced, or its subscription or
-//! connection has ended. So the failure is counted when its [`Delivery`] is dropped.
+//! A list that ends without an acknowledgement has failed, whether it is overdue or its connection has ended.
+//! So the failure is counted when its [`Delivery`] is dropped.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -99,7 +99,8 @@ pub(crate) fn build(service: &Service, view: &ServiceView, key: &ListKey<'_>, en
     }
     let protected = is_protected(Protection::Nacos1, view, &listed);
     let enabled = listed.into_iter().filter(|(_, instance)| instance.enabled);
-    let (healthy, unhealthy): (Vec<_>, Vec<_>) = enabled.partition(|(_, instance)| instance.healthy || protected);
+    let (healthy, unhealthy): (Vec<_>, Vec<_>) =
+        enabled.partition(|(slot, instance)| instance.healthy || (protected && slot.is_protectable(&view.settings)));
     let unhealthy = unhealthy.into_iter().filter(|_| !key.healthy_only).map(|one| (host(one), false));
     list.full(unhealthy.chain(healthy.into_iter().map(|one| (host(one), true)))).into()
 }

@@ -32,7 +32,7 @@ use tokio::sync::Notify;
 
 use super::deliveries::{Deliveries, Delivery};
 use super::throttle::Throttle;
-use crate::model::ServiceKey;
+use crate::model::{DEFAULT_APP, ServiceKey};
 use crate::registry::{Before, Change};
 
 /// Minimum time between two lists of the same service for a client, in ms.
@@ -64,8 +64,14 @@ pub(crate) struct ClientInfo {
     pub address: SocketAddr,
     /// Name and version of the client, such as `Nacos-Java-Client:v2.5.1`.
     pub agent: Arc<str>,
-    /// Name of the client's application.
-    pub app: Arc<str>,
+    /// Name of the client's application, as soon as it has sent one.
+    pub app: OnceLock<Box<str>>,
+}
+
+impl ClientInfo {
+    pub(crate) fn app(&self) -> &str {
+        self.app.get().map_or(DEFAULT_APP, |name| name)
+    }
 }
 
 /// The services whose lists a connected client still has to get.
@@ -113,9 +119,8 @@ struct TopicState {
 impl OutboxState {
     /// Removes a subscription. Returns `false` if the client doesn't have it.
     fn remove(&mut self, topic: &Topic) -> bool {
-        let Some(TopicState { due, awaited, .. }) = self.topics.remove(topic) else { return false };
+        let Some(TopicState { due, .. }) = self.topics.remove(topic) else { return false };
         due.and_then(|number| self.due.remove(&number));
-        awaited.and_then(|message| self.awaited.remove(&message));
         true
     }
 }
@@ -175,24 +180,21 @@ impl Outbox {
     }
 
     /// Notes that the client has to acknowledge the message with this number, which contains a list for `topic`.
-    /// Earlier messages for the same subscription needn't be acknowledged any more. Returns `false` if the client is no
-    /// longer subscribed.
+    /// Earlier messages for the same subscription keep their time for that, but are not repeated. Returns `false` if the
+    /// client is no longer subscribed.
     fn expect(&self, topic: &Arc<Topic>, message: u64, deliveries: &Deliveries) -> bool {
         let mut state = self.state.lock();
         let Some(of_topic) = state.topics.get_mut(topic) else { return false };
         of_topic.retry_ms = None;
         of_topic.is_acknowledged = false;
-        let earlier = of_topic.awaited.replace(message);
-        earlier.and_then(|earlier| state.awaited.remove(&earlier));
+        of_topic.awaited = Some(message);
         state.awaited.insert(message, (topic.clone(), deliveries.begin()));
         true
     }
 
     /// Records that the client has acknowledged the message with this number.
     pub(crate) fn acknowledged(&self, message: u64) {
-        if let Some((_, delivery)) = self.take_awaited(message, true) {
-            delivery.acknowledge();
-        }
+        self.end_wait(message, true);
     }
 
     /// Whether the client has acknowledged a list for `topic`, and no other one is due or withheld.
@@ -201,16 +203,17 @@ impl Outbox {
         state.topics.get(topic).is_none_or(|one| one.is_acknowledged && one.due.is_none() && one.retry_ms.is_none())
     }
 
-    /// Stops waiting for the acknowledgement of a message. Returns the subscription that the message was about, or
-    /// `None` if nobody waits for this acknowledgement.
-    fn take_awaited(&self, message: u64, is_acknowledged: bool) -> Option<(Arc<Topic>, Delivery)> {
+    /// Stops waiting for the acknowledgement of a message. Returns its subscription, if it had the latest list of that.
+    fn end_wait(&self, message: u64, is_acknowledged: bool) -> Option<Arc<Topic>> {
         let mut state = self.state.lock();
         let (topic, delivery) = state.awaited.remove(&message)?;
-        if let Some(of_topic) = state.topics.get_mut(&topic) {
-            of_topic.awaited = None;
-            of_topic.is_acknowledged = is_acknowledged;
+        if is_acknowledged {
+            delivery.acknowledge();
         }
-        Some((topic, delivery))
+        let of_topic = state.topics.get_mut(&topic).filter(|of_topic| of_topic.awaited == Some(message))?;
+        of_topic.awaited = None;
+        of_topic.is_acknowledged = is_acknowledged;
+        Some(topic)
     }
 }
 
@@ -398,7 +401,7 @@ impl Streams {
         }
         while let Some((_, outbox, message)) = state.sent.pop_front_if(|(until_ms, ..)| *until_ms <= now_ms) {
             let Some(outbox) = outbox.upgrade() else { continue };
-            if let Some((topic, _)) = outbox.take_awaited(message, false) {
+            if let Some(topic) = outbox.end_wait(message, false) {
                 outbox.add(&topic);
             }
         }

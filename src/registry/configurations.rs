@@ -14,10 +14,12 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 
+use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::configuration::variant::{BETA, Reader, Rule};
 use crate::model::configuration::{
-    ChangeSet, Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text, TextId,
+    ChangeSet, Condition, Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text,
+    TextId,
 };
 use texts::{Pointer, Texts};
 
@@ -82,6 +84,17 @@ fn weight(key: &Key, content: &Content) -> usize {
 }
 
 impl Configurations {
+    /// Fails if `condition` has the checksum of a text, and a draft would replace none. A new variant replaces the current
+    /// text for its readers.
+    pub(crate) fn require_expected(&self, drafts: &[Draft], condition: &Condition) -> Result<()> {
+        let Condition::Md5(md5) = condition else { return Ok(()) };
+        let replaces = |Draft { key, content }: &Draft| {
+            self.text(key, content.variant()).is_some()
+                || self.current(key).is_some_and(|one| one.content.text.md5.is(md5))
+        };
+        if !condition.expects_text() || drafts.iter().all(replaces) { Ok(()) } else { Err(Refusal::Conflict.about("")) }
+    }
+
     pub(crate) fn get(&self, key: &RecordKey) -> Option<Record> {
         let tables = self.0.read();
         match key {

@@ -1,7 +1,10 @@
 //! Applies the protect threshold of a service. Instances that are presumed dead don't count, because clients don't get
 //! them at all. Disabled ones only count for clients of Nacos 1.x.
+//!
+//! Without a threshold, those clients get all instances as healthy if none is, because the node's own network may have
+//! failed. A port that has closed shows that it hasn't, so such an instance is never called healthy then.
 
-use super::Service;
+use super::{Service, Slot};
 use crate::model::{Instance, ServiceSettings};
 
 /// The generation of Nacos by whose rule a client gets its list.
@@ -28,10 +31,19 @@ impl Protection {
     }
 }
 
+impl Slot {
+    /// Whether a list that has reached its threshold shows this instance as healthy.
+    pub(crate) fn is_protectable(&self, settings: &ServiceSettings) -> bool {
+        settings.protect_threshold > 0.0 || !self.has_closed_port()
+    }
+}
+
 impl Service {
     /// Works like [`Protection::reached`], for the instances of all clusters.
     pub(crate) fn protection(&self, rule: Protection) -> Option<(usize, usize)> {
-        rule.reached(&self.settings(), self.slots().iter().filter_map(|slot| slot.for_clients()))
+        let (settings, slots) = (self.settings(), self.slots());
+        let counted = slots.iter().filter(|slot| slot.is_protectable(&settings));
+        rule.reached(&settings, counted.filter_map(|slot| slot.for_clients()))
     }
 
     /// Returns the same for whichever clients get unhealthy instances, the newer ones first.

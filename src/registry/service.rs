@@ -427,9 +427,19 @@ impl Service {
         let mut instance = slot.instance();
         if !slot.is_ephemeral() {
             // Peers only take the health of a persistent instance. They get the rest, which may be large, from Raft.
-            instance = Arc::new(Instance { healthy: instance.healthy, ..Instance::default() });
+            let enabled = !slot.has_closed_port();
+            instance = Arc::new(Instance { healthy: instance.healthy, enabled, ..Instance::default() });
         }
         Fact { key: slot.key(&self.key), instance, age_ms: now.age_ms(self.heard_ms(slot)) }
+    }
+
+    /// Fails if the service has persistent instances, which a deletion must not take along.
+    pub(crate) fn refuse_persistent(&self) -> crate::error::Result<()> {
+        if !self.has_persistent() {
+            return Ok(());
+        }
+        let name = &self.key.name;
+        Err(crate::error::Error::Input(format!("service {name} has persistent instances; deregister them first")))
     }
 
     /// Whether the service has an ephemeral instance.

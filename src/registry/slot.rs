@@ -36,7 +36,8 @@ pub struct Slot {
     /// and has passed no health check.
     usable_s: AtomicU32,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`], [`SPARED`] and [`UNCONFIRMED`].
+    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`], [`SPARED`], [`UNCONFIRMED`]
+    /// and [`CLOSED_PORT`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -70,8 +71,10 @@ const REMOTE: u64 = 1 << 58;
 const SPARED: u64 = 1 << 57;
 /// Bit in `last_beat`, see [`Slot::is_unconfirmed`]. The next heartbeat clears it.
 const UNCONFIRMED: u64 = 1 << 56;
+/// Bit in `last_beat`, see [`Slot::has_closed_port`].
+const CLOSED_PORT: u64 = 1 << 55;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = UNCONFIRMED - 1;
+const TIME: u64 = CLOSED_PORT - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -209,6 +212,7 @@ impl Slot {
         let before = std::mem::replace(&mut *self.instance.write(), instance);
         if is_healthy {
             self.end_presumption();
+            self.set_closed_port(false);
         }
         before
     }
@@ -346,6 +350,15 @@ impl Slot {
 
     pub(crate) fn set_unconfirmed(&self) {
         self.set_flag(UNCONFIRMED, true);
+    }
+
+    /// Whether the port of this persistent instance has accepted a health check, then refused one, and accepted none since.
+    pub(crate) fn has_closed_port(&self) -> bool {
+        self.has(CLOSED_PORT)
+    }
+
+    pub(crate) fn set_closed_port(&self, is_closed: bool) {
+        self.set_flag(CLOSED_PORT, is_closed);
     }
 
     fn has(&self, flag: u64) -> bool {

@@ -177,16 +177,21 @@ struct Report {
 pub(super) fn report(sources: &mut Sources, file: &Path) -> Result<()> {
     let known: HashSet<String> = names::all().map(canonical).collect();
     let mut report = Report { referenced: sources.referenced_names(), ..Report::default() };
-    let mut follows_secret = false;
+    // The line after a secret or its wrapped rest. A blank line or a comment ends a secret.
+    let mut after_secret = None;
     for (written, text, source) in sources.written() {
         let name = name_of(written, &text);
         if let Source::File(_, line) = source {
             let is_in_use = known.contains(&canonical(name)) || report.referenced.contains(&canonical(written));
-            if !is_in_use && is_stray(name, &text, follows_secret) {
+            let follows_secret = after_secret == Some(*line);
+            let is_stray = !is_in_use && is_stray(name, &text, follows_secret);
+            if is_secret(name) || (is_stray && follows_secret) {
+                after_secret = Some(line + 1);
+            }
+            if is_stray {
                 report.stray_lines.push(*line);
                 continue;
             }
-            follows_secret = is_secret(name);
         }
         if !known.contains(&canonical(written)) {
             report.add(written, &text, source)?;

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use crate::model::journal::{Action, Entry, Kind, Why};
-use crate::model::rejection::Rejection;
 
 /// A headline drops its last clauses until it has no more characters than this. It always keeps its subject.
 const MAX_CHARS: usize = 160;
@@ -38,13 +37,13 @@ fn in_full(entry: &Entry, name: &str) -> String {
     // The details of incidents begin with their form, and end with their subscribers.
     let gist = detail.split(", subscribers").next().unwrap_or_default();
     let after_comma = |text: &str| if text.is_empty() { String::new() } else { format!(", {text}") };
-    let rejection = entry.rejection().map(Rejection::explained);
-    let reason = after_comma(rejection.or(cause.map(Why::explained)).unwrap_or(gist));
+    let exact = entry.exact_reason();
+    let reason = after_comma(exact.or(cause.map(Why::explained)).unwrap_or(gist));
     match (subject.kind, action) {
         (Kind::Outage, Action::Began) => format!("DOWN: {name}{reason}"),
         (Kind::Incident, Action::Began) => {
             let (form, rest) = gist.split_once(' ').unwrap_or_default();
-            let cause = after_comma(rejection.or(entry.notable_cause().map(Why::explained)).unwrap_or_default());
+            let cause = after_comma(exact.or(entry.notable_cause().map(Why::explained)).unwrap_or_default());
             format!("{}: {name} {rest}{cause}", form.to_uppercase())
         }
         (Kind::Trouble, Action::Began) => format!("NODE ALERT: {name}{reason}"),

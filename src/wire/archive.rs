@@ -33,7 +33,8 @@ const MANIFEST: &str = ".metadata.yml";
 pub(crate) struct Packed {
     pub(crate) group: String,
     pub(crate) data_id: String,
-    pub(crate) kind: Kind,
+    /// The type, if the archive names it.
+    pub(crate) kind: Option<Kind>,
     pub(crate) details: Vec<(&'static str, String)>,
     pub(crate) text: String,
 }
@@ -73,7 +74,7 @@ fn by_names(files: Vec<File>, apps: &HashMap<&str, &str>) -> Result<Archive> {
                 archive.configurations.push(Packed {
                     group: group.to_owned(),
                     data_id: data_id.to_owned(),
-                    kind: Kind::of_file(data_id),
+                    kind: None,
                     details: app.map(|app| (detail::APP, (*app).to_owned())).into_iter().collect(),
                     text: file.into_text()?,
                 });
@@ -96,8 +97,7 @@ fn with_manifest(files: Vec<File>, items: Vec<Item>) -> Result<Archive> {
             match by_name.get_mut(&spell(&item.path())).filter(|found| found.len() == 1).and_then(Vec::pop) {
                 Some(file) => {
                     let Item { group, data_id, kind, mut details, .. } = item;
-                    let kind = kind.unwrap_or_else(|| Kind::of_file(&data_id));
-                    details.retain(|(_, value)| !value.is_empty());
+                    details.retain(|(name, value)| *name == detail::DESCRIPTION || !value.is_empty());
                     archive.configurations.push(Packed { group, data_id, kind, details, text: file.into_text()? });
                 }
                 None => without_file.push(item),

@@ -86,9 +86,14 @@ pub(crate) fn defaults() -> impl Serialize {
     })
 }
 
-/// Reads the parameter `healthChecker`, which is a JSON object. If the field `type` is missing or unknown, the result
-/// is [`HealthChecker::None`]. Types are case-sensitive, so `tcp` is unknown.
+/// Reads the parameter `healthChecker`, which is a JSON object with a known `type` in any letter case.
 pub fn parse(text: &str) -> Result<HealthChecker> {
+    let unknown = || Error::Input("Param 'healthChecker' is illegal, its type must be TCP, HTTP, MYSQL or NONE".into());
+    parse_known(text)?.ok_or_else(unknown)
+}
+
+/// Like [`parse`], but returns `None` if the type is missing or unknown.
+pub(crate) fn parse_known(text: &str) -> Result<Option<HealthChecker>> {
     check_row_text("a health checker", text.as_bytes())?;
     if lenient::is_null(text) {
         return Err(Error::Input("Param 'healthChecker' is illegal, it can't be null".into()));
@@ -97,16 +102,17 @@ pub fn parse(text: &str) -> Result<HealthChecker> {
         || Error::Refused("errCode: 101, errMsg: Nacos deserialize for class [healthChecker] failed.  ".into());
     let read: CheckerJson<'_> = lenient::object(text).ok_or_else(unreadable)?;
     let owned = |text: Lenient<Cow<'_, str>>| text.0.map(Cow::into_owned);
-    Ok(match read.checker_type.0.as_deref() {
-        Some("TCP") => HealthChecker::Tcp,
-        Some("HTTP") => HealthChecker::Http {
+    Ok(Some(match &*read.checker_type.0.unwrap_or_default().trim().to_ascii_uppercase() {
+        "TCP" => HealthChecker::Tcp,
+        "HTTP" => HealthChecker::Http {
             path: owned(read.path).unwrap_or_default(),
             headers: owned(read.headers).unwrap_or_default(),
             expected_code: read.expected_response_code.0.unwrap_or(200),
         },
-        Some("MYSQL") => HealthChecker::Mysql { user: owned(read.user), pwd: owned(read.pwd), cmd: owned(read.cmd) },
-        _ => HealthChecker::None,
-    })
+        "MYSQL" => HealthChecker::Mysql { user: owned(read.user), pwd: owned(read.pwd), cmd: owned(read.cmd) },
+        "NONE" => HealthChecker::None,
+        _ => return Ok(None),
+    }))
 }
 
 #[cfg(test)]
@@ -133,10 +139,8 @@ mod tests {
             (r#"{"type":"MYSQL"}"#, r#"{"type":"MYSQL"}"#),
             (r#"{"type":"MYSQL","cmd":"select \"1\"","user":null}"#, r#"{"type":"MYSQL","cmd":"select \"1\""}"#),
             (r#"{"type":"MYSQL","user":"u","pwd":"secret"}"#, r#"{"type":"MYSQL","user":"u","pwd":"******"}"#),
-            (r#"{"type":"tcp"}"#, r#"{"type":"NONE"}"#),
-            (r#"{"type":null}"#, r#"{"type":"NONE"}"#),
-            (r#"{"type":"BOGUS"}"#, r#"{"type":"NONE"}"#),
-            ("{}", r#"{"type":"NONE"}"#),
+            (r#"{"type":"tcp"}"#, r#"{"type":"TCP"}"#),
+            (r#"{"type":"None"}"#, r#"{"type":"NONE"}"#),
         ] {
             assert_eq!(printed(&parse(text).unwrap()), json, "{text}");
         }
@@ -151,7 +155,9 @@ mod tests {
 
     #[test]
     fn refusals() {
-        assert!(matches!(parse("null"), Err(Error::Input(_))));
+        for text in ["null", "{}", r#"{"type":null}"#, r#"{"type":"HTTPS"}"#, r#"{"path":"/health"}"#] {
+            assert!(matches!(parse(text), Err(Error::Input(_))), "{text}");
+        }
         for text in ["", "x", "{", "[]", "1", r#"{"type":{}}"#, r#"{"type":"HTTP","expectedResponseCode":"x"}"#] {
             assert!(matches!(parse(text), Err(Error::Refused(_))), "{text}");
         }

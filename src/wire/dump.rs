@@ -15,6 +15,7 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod twins;
 
 use memchr::{memchr_iter, memmem};
 
@@ -33,6 +34,8 @@ pub(crate) struct Dump {
     pub(crate) left_out: Vec<String>,
     /// Why the database would have further configurations.
     pub(crate) gap: Option<String>,
+    /// Whether `config_info` has the column for encrypted keys, which came with Nacos 2.1.
+    pub(crate) has_encrypted_keys: bool,
 }
 
 /// One row of `config_info`.
@@ -47,6 +50,8 @@ pub(crate) struct Dumped {
     pub(crate) text: String,
     /// The column `type`.
     pub(crate) kind: Option<String>,
+    /// The column `gmt_modified`, unless it is missing or computed.
+    pub(crate) modified: Option<String>,
     /// The details that are not empty.
     pub(crate) details: Vec<(&'static str, String)>,
 }

@@ -19,6 +19,8 @@ pub(crate) struct Status {
     pub(crate) ready: bool,
     /// Why the node is not ready.
     pub(crate) reason: Option<String>,
+    /// Why a ready node refuses valid changes. A node of 0.7.0 doesn't say.
+    pub(crate) refusal: Option<String>,
     /// What the node reports to clients, such as `UP` or `READ_ONLY`.
     pub(crate) server_status: String,
     /// This is empty on a standalone node.

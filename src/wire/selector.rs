@@ -4,7 +4,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::bounds::check_row_text;
-use super::json;
 use super::lenient::{self, Lenient};
 use crate::error::{Error, Result};
 use crate::model::Selector;
@@ -41,11 +40,6 @@ impl<'a> NewerSelectorJson<'a> {
         };
         Self { selector: SelectorJson(selector), context_type }
     }
-}
-
-/// Appends the selector as JSON.
-pub(crate) fn write_json(selector: &Selector, out: &mut Vec<u8>) {
-    json::write(&SelectorJson(selector), out);
 }
 
 /// The JSON object in the HTTP parameter `selector`. It is a rule that chooses instances or services.
@@ -118,7 +112,7 @@ mod tests {
 
     #[test]
     fn selectors_read() {
-        let printed = |text: &str| written(|out| write_json(&parse(text).unwrap(), out));
+        let printed = |text: &str| written(|out| crate::wire::json::write(&SelectorJson(&parse(text).unwrap()), out));
         for text in ["", " ", r#"{"type":"none","expression":"x"}"#] {
             assert_eq!(printed(text), r#"{"type":"none"}"#, "{text}");
         }

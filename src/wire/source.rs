@@ -253,7 +253,9 @@ impl Wanted {
 
 impl Source {
     /// Returns the texts of a dump, which is in the file `name`.
-    pub(crate) fn of_dump(name: &str, Dump { texts, namespaces, users, left_out, gap }: Dump) -> Self {
+    pub(crate) fn of_dump(name: &str, dump: Dump) -> Self {
+        let unread = dump.unread_twins();
+        let Dump { texts, namespaces, users, left_out, gap, .. } = dump;
         let mut source = Self { remarks: left_out, ..Self::default() };
         source.reach.gap = gap;
         if !users.is_empty() {
@@ -263,22 +265,16 @@ impl Source {
             let description = Some(label.description).filter(|text| !text.is_empty());
             source.labels.insert(label.id, LabelText { name: label.name, description });
         }
-        // Nacos 3 keeps a copy of each public text under the empty tenant, for older servers.
-        let is_public = |one: &&Dumped| one.namespace == DEFAULT_NAMESPACE;
-        let originals: BTreeMap<_, _> = texts
-            .iter()
-            .filter(is_public)
-            .map(|one| ((one.group.clone(), one.data_id.clone()), one.text.clone()))
-            .collect();
-        for Dumped { line, namespace, group, data_id, text, kind, details } in texts {
+        for (index, Dumped { line, namespace, group, data_id, text, kind, details, .. }) in
+            texts.into_iter().enumerate()
+        {
             let place = format!("{name}, line {line}");
-            let original = originals.get(&(group.clone(), data_id.clone())).filter(|_| namespace.is_empty());
             if text.trim().is_empty() {
                 source.remarks.push(format!("{place}: {group}/{data_id} is left out, because its text is blank"));
                 source.reach.spared.insert(format!("{group}/{data_id}"));
-            } else if let Some(original) = original {
-                let remark = format!("{place}: {group}/{data_id} is left out, because the tenant `public` has it too");
-                source.remarks.extend((*original != text).then_some(remark));
+            } else if let Some(other_line) = unread.get(&index) {
+                let why = other_line.map(|line| format!("clients of Nacos read the other text in line {line}"));
+                source.remarks.extend(why.map(|why| format!("{place}: {group}/{data_id} is left out, because {why}")));
             } else {
                 let namespace =
                     Some(if namespace.trim().is_empty() { DEFAULT_NAMESPACE.to_owned() } else { namespace });

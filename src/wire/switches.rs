@@ -6,6 +6,7 @@
 //! module checks the values.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 
 use serde_json::Value;
 
@@ -32,6 +33,9 @@ const MIN_CHECK_MS: (i32, i32) = (500, 3_000);
 /// below 200 would not end the request.
 const FINAL_STATUS_CODES: std::ops::RangeInclusive<i32> = 200..=599;
 
+/// The switches that are shown, and that no request changes.
+const FIXED: [&str; 3] = ["enableStandalone", "name", "checksum"];
+
 /// Returns the values of all switches as a JSON object.
 pub(crate) fn json(switches: &Switches) -> Vec<u8> {
     super::json::to_vec(switches)
@@ -55,9 +59,8 @@ pub(crate) fn json_for_3(switches: &Switches) -> Vec<u8> {
     super::json::to_vec(&members)
 }
 
-/// Reads the request to set the switch with the name `entry` to `value`. The result is `Ok(None)` if Nacos accepts the
-/// request but changes nothing. This happens for an unknown name, for `enableStandalone`, and for an empty
-/// `limitedUrlMap`.
+/// Reads the request to set the switch with the name `entry` to `value`. The name is that of Nacos, or the one that the
+/// node shows. The result is `Ok(None)` if no command sets this switch alone, see [`with_one`].
 ///
 /// # Errors
 /// Returns [`Error::Input`] with the message of Nacos if the value is not allowed. Returns [`Error::Refused`] if Nacos
@@ -70,11 +73,11 @@ pub fn parse(entry: &str, value: &str) -> Result<Option<Switch>> {
         "distroThreshold" => Switch::DistroThreshold(threshold(value)?),
         "clientBeatInterval" => Switch::ClientBeatInterval(long(value)?),
         "pushVersion" => push_version(value)?,
-        "pushCacheMillis" => Switch::DefaultPushCacheMillis(at_least(PUSH_CACHE, value)?),
+        "pushCacheMillis" | "defaultPushCacheMillis" => Switch::DefaultPushCacheMillis(at_least(PUSH_CACHE, value)?),
         "defaultCacheMillis" => Switch::DefaultCacheMillis(at_least(CACHE, value)?),
         "masters" => Switch::Masters(split(value, ',').map(str::to_owned).collect()),
-        "distro" => Switch::DistroEnabled(strict()),
-        "check" => Switch::HealthCheckEnabled(strict()),
+        "distro" | "distroEnabled" => Switch::DistroEnabled(strict()),
+        "check" | "healthCheckEnabled" => Switch::HealthCheckEnabled(strict()),
         "pushEnabled" => Switch::PushEnabled(strict()),
         "serviceStatusSynchronizationPeriodMillis" => {
             Switch::ServiceStatusSynchronizationPeriodMillis(at_least(SERVICE_STATUS, value)?)
@@ -82,10 +85,12 @@ pub fn parse(entry: &str, value: &str) -> Result<Option<Switch>> {
         "serverStatusSynchronizationPeriodMillis" => {
             Switch::ServerStatusSynchronizationPeriodMillis(at_least(SERVER_STATUS, value)?)
         }
-        "healthCheckTimes" => Switch::CheckTimes(number::integer(value).ok_or_else(|| no_number(value))?),
+        "healthCheckTimes" | "checkTimes" => {
+            Switch::CheckTimes(number::integer(value).ok_or_else(|| no_number(value))?)
+        }
         "disableAddIP" => Switch::DisableAddIp(strict()),
         "sendBeatOnly" => Switch::SendBeatOnly(strict()),
-        "limitedUrlMap" if value.is_empty() => return Ok(None),
+        "limitedUrlMap" if value.is_empty() => Switch::LimitedUrlMap(BTreeMap::new()),
         "limitedUrlMap" => Switch::LimitedUrlMap(limited_urls(value)?),
         "overriddenServerStatus" => Switch::OverriddenServerStatus(status(value)?),
         "defaultInstanceEphemeral" => Switch::DefaultInstanceEphemeral(strict()),
@@ -94,6 +99,27 @@ pub fn parse(entry: &str, value: &str) -> Result<Option<Switch>> {
         "autoChangeHealthCheckEnabled" => Switch::AutoChangeHealthCheckEnabled(number::word(value)),
         _ => return Ok(None),
     }))
+}
+
+/// Returns the command that changes one switch of `present`, which has a name that the node shows. Its `value` is JSON,
+/// unless the switch is a version.
+pub(crate) fn with_one(present: &Switches, entry: &str, value: &str) -> Result<Switch> {
+    let name = RENAMED.iter().find(|(_, new)| *new == entry).map_or(entry, |(earlier, _)| earlier);
+    let mut members: serde_json::Map<_, _> = serde_json::from_slice(&json(present)).unwrap_or_default();
+    let unchangeable = || Error::Input(format!("no switch '{entry:.100}' can be changed"));
+    let member = members.get_mut(name).ok_or_else(unchangeable)?;
+    if FIXED.contains(&name) {
+        let is_same = member.as_str().map_or_else(|| member.to_string(), str::to_owned) == value;
+        return if is_same { Ok(Switch::All(Box::new(present.clone()))) } else { Err(unchangeable()) };
+    }
+    *member = if member.is_string() {
+        Value::String(version(value)?)
+    } else {
+        let parsed = serde_json::from_str::<Value>(value).ok().filter(|new| discriminant(new) == discriminant(member));
+        parsed.ok_or_else(|| Error::Input(format!("the value of {entry} must be JSON such as {member}")))?
+    };
+    let changed = all(&Value::Object(members).to_string()).map_err(|error| Error::Input(error.message().into()))?;
+    Ok(Switch::All(Box::new(changed)))
 }
 
 fn no_number(text: &str) -> Error {
@@ -136,13 +162,10 @@ fn threshold(text: &str) -> Result<f32> {
 /// about changed services.
 fn push_version(text: &str) -> Result<Switch> {
     let mut parts = split(text, ':');
-    let (Some(language), Some(version)) = (parts.next(), parts.next()) else {
+    let (Some(language), Some(oldest)) = (parts.next(), parts.next()) else {
         return Err(Error::Refused("pushVersion must be such as java:1.2.3".into()));
     };
-    let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
-    if version.split('.').count() != 3 || !version.split('.').all(digits) {
-        return input("illegal version, must match: [0-9]+\\.[0-9]+\\.[0-9]+");
-    }
+    let oldest = version(oldest)?;
     let language = match language {
         "java" => PushLanguage::Java,
         "python" => PushLanguage::Python,
@@ -150,7 +173,15 @@ fn push_version(text: &str) -> Result<Switch> {
         "c" => PushLanguage::C,
         _ => return input(format!("unsupported client type: {language}")),
     };
-    Ok(Switch::PushVersion(language, version.to_owned()))
+    Ok(Switch::PushVersion(language, oldest))
+}
+
+fn version(text: &str) -> Result<String> {
+    let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
+    if text.split('.').count() != 3 || !text.split('.').all(digits) {
+        return input("illegal version, must match: [0-9]+\\.[0-9]+\\.[0-9]+");
+    }
+    Ok(text.to_owned())
 }
 
 /// Reads a text of the form `URL:STATUS,URL:STATUS`. Requests for these URLs are answered with the given HTTP status.

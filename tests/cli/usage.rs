@@ -75,7 +75,7 @@ fn the_short_help_of_every_command_fits_one_screen_and_the_flags_for_tests_come_
 fn a_wrong_command_line_gets_advice_and_the_help_of_its_command() {
     let home = home_with("");
     for (line, said, help) in [
-        ("drill", "were not provided: --server <URL>, --start <CMD> (", "nacre drill"),
+        ("drill", "were not provided: --start <CMD> (", "nacre drill"),
         ("configs --server x pull", "were not provided: <DIR> (", "nacre configs pull"),
         ("store verify --jsn", "'--jsn' found; tip: a similar argument exists: '--json' (", "nacre store verify"),
         ("load --server x --scenario fast", "'--scenario <SCENARIO>' [possible values: register, ", "nacre load"),

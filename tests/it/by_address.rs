@@ -1,4 +1,5 @@
-//! Tests that all routes which name an instance find it alike: by its address since Nacos 2, and by its cluster before.
+//! Tests that all routes which name an instance find it alike: by its address, unless they name a cluster. Only a read, a batch
+//! and an explicit `DEFAULT` depend on the version of Nacos.
 
 use std::time::Duration;
 
@@ -88,6 +89,11 @@ fn trials() -> Vec<Trial> {
 }
 
 impl Trial {
+    /// Whether the route only looks in `DEFAULT` by default. Its answer shows that it has found nothing.
+    fn needs_cluster(self) -> bool {
+        self.path.starts_with("/v1") && [Read, Label, Unlabel].contains(&self.action)
+    }
+
     /// Returns the name with its group. The gRPC client uses `G`, and the oldest route knows no groups.
     fn service(self, name: &str) -> String {
         if self.path.ends_with("clientBeat") { name.to_owned() } else { format!("G@@{name}") }
@@ -199,12 +205,17 @@ async fn every_route_finds_its_instance_by_the_same_rule() {
             let after = trial.states(&server, &name);
 
             let case = format!("{properties}{trial:?} with {named:?} among {clusters}: {status} {answer}");
-            let is_by_address = properties == LIKE_2 || !trial.path.starts_with("/v1");
+            let is_by_address =
+                properties == LIKE_2 || !trial.path.starts_with("/v1") || (named.is_empty() && !trial.needs_cluster());
             let expected = if is_by_address { by_address } else { in_cluster };
             assert_eq!(trial.reached(&before, &after, &answer), expected, "{case}");
             if !expected.is_empty() {
                 assert!(status == 200 && after.len() <= before.len(), "{case}");
-            } else if is_by_address && named.is_empty() && ![Beat, FullBeat, Drain].contains(&trial.action) {
+            } else if is_by_address
+                && named.is_empty()
+                && trial.action != Drain
+                && !(trial.action == Beat && trial.method == "POST")
+            {
                 assert!(status == 400 && answer.contains("name one"), "{case}");
             }
         }
@@ -224,9 +235,11 @@ async fn a_heartbeat_does_not_adopt_an_instance_that_needs_none() {
 
 #[tokio::test]
 async fn any_member_finds_an_instance_by_its_address() {
-    let trio = Trio::start(LIKE_2);
+    let trio = Trio::start("");
     let patience = Duration::from_secs(20);
-    for (number, trial) in trials().into_iter().filter(|trial| trial.kind != Kind::Connected).enumerate() {
+    for (number, trial) in
+        trials().into_iter().filter(|trial| trial.kind != Kind::Connected && !trial.needs_cluster()).enumerate()
+    {
         let name = format!("s{number}");
         let [first, second] = [number, number + 1].map(|at| &trio.servers[at % 3]);
         trial.prepare(first, &name, "east").await;

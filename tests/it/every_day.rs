@@ -136,7 +136,7 @@ fn get_prints_the_stored_bytes_and_no_gray_release() {
     assert_eq!(run(&server, "configs get shop.yaml --group G --json").json()["content"], content);
     run(&server, "configs get shop.yml").refuses(1, "but public/G/shop.yaml exists; use shop.yaml --group G");
     run(&server, "configs get shop.yaml --group G --no-texts").refuses(2, "--no-texts");
-    run(&server, "configs get a/b").refuses(2, "dataId");
+    run(&server, "configs get a,b").refuses(2, "dataId");
 }
 
 #[test]

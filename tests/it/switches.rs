@@ -58,7 +58,7 @@ fn every_switch_can_be_changed_and_shown() {
         set(&mut client, "batch", "{}");
         assert_eq!(client.fetch_json(SWITCHES), before, "batch resets {entry}");
     }
-    set(&mut client, "enableStandalone", "false");
+    server.ask("PUT", &format!("{SWITCHES}?entry=enableStandalone&value=false")).expect_refusal(400, "can be changed");
     assert_eq!(client.fetch_json(SWITCHES), before, "enableStandalone never changes");
 }
 

@@ -265,6 +265,11 @@ impl Reference {
                 }
                 None => Answer::Refused(Some(format!("service {} not found!", key.name))),
             },
+            Command::DeleteService(key)
+                if self.services.get(key).is_some_and(|service| service.instances.keys().any(|key| !key.ephemeral)) =>
+            {
+                Answer::Input(format!("service {} has persistent instances; deregister them first", key.name))
+            }
             Command::DeleteService(key) => match self.services.remove(key) {
                 Some(_) => Answer::Done,
                 None => Answer::Input(format!("specified service not exist, serviceName : {}", key.name)),

@@ -371,5 +371,5 @@ impl State {
 }
 
 fn ended(fall: &Fall) -> Ended {
-    Ended { instance: fall.instance.clone(), cause: fall.cause, rejection: fall.rejection }
+    Ended { instance: fall.instance.clone(), cause: fall.cause, rejection: fall.rejection, is_orderly: fall.is_orderly }
 }

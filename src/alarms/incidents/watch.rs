@@ -71,8 +71,8 @@ impl Watch {
 
     /// Returns the last usable instance and why it has ended, unless the watch comes from a demand.
     pub(super) fn ended(&self) -> Option<Ended> {
-        let Loss { ref instance, cause, rejection, .. } = self.loss;
-        (!instance.is_empty()).then(|| Ended { instance: instance.clone(), cause, rejection })
+        let Loss { ref instance, cause, rejection, is_orderly, .. } = self.loss;
+        (!instance.is_empty()).then(|| Ended { instance: instance.clone(), cause, rejection, is_orderly })
     }
 
     /// Whether a restored watch stems from a shutdown of the service together with the node or with its subscribers.

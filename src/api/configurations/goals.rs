@@ -68,7 +68,7 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
             goals
         }
         Origin::Copies(originals) => {
-            let drafts = copies(app, admitted, target, &originals)?;
+            let drafts = copies(app, admitted, None, target, &originals)?;
             if drafts.len() < originals.len() {
                 return Err(Error::Input("a configuration to copy doesn't exist any more".into()));
             }

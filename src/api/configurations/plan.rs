@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::goals::{self, Goal};
 use super::hotfixes::Applies;
 use super::publish::{DRAFT_BYTES, Publication};
-use super::{change_sets, diff, may, texts};
+use super::{change_sets, diff, keep, may, texts};
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
@@ -200,11 +200,7 @@ impl Planner<'_> {
             (text, wanted.text) = (before.text, old);
         }
         let kind = wanted.kind.or(before.map(|before| before.kind)).unwrap_or_else(|| Kind::of_file(&wanted.data_id));
-        // The key of an encrypted text is of no use for another one.
-        let stays =
-            |(name, _): &(&str, &str)| *name != detail::ENCRYPTED_KEY || before.is_some_and(|one| one.text == text);
-        let kept = before.iter().flat_map(|before| before.details.iter()).filter(stays);
-        let details = kept.chain(wanted.details.iter().map(|(name, value)| (&**name, &**value))).collect();
+        let details = keep::unnamed(before, text, wanted.details.iter().map(|(name, value)| (&**name, &**value)));
         let content = without_empty(&Content { text, kind, details });
         limits::check_storable(&content.details).map(|()| (content, wanted))
     }

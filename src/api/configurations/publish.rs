@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::Instant;
 
 use super::texts::SMALL_BYTES;
-use super::{hotfixes, prune, require, revision, search, shared, variants};
+use super::{hotfixes, keep, prune, require, revision, search, shared, variants};
 use crate::api::room::{self, Quota};
-use crate::api::{self, Admitted, App};
+use crate::api::{self, Admitted, App, current};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
 use crate::model::Metadata;
@@ -137,17 +137,21 @@ fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
     (drafts, pieces)
 }
 
-/// Publishes the content that an entry of the history has. That of a variant becomes this variant again.
+/// Publishes the text that an entry of the history has. That of a variant becomes this variant again.
 pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
+    by.admitted.require_current()?;
     let revision = revision(app, &by.admitted, &key, number)?;
     let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
-    if revision.content.variant().is_some() {
-        let draft = variants::with_name(copy_of(key, &revision.content));
+    let earlier = &revision.content;
+    let present = app.registry.configurations().text(&key, earlier.variant());
+    let content = present.map_or_else(|| earlier.clone(), |present| keep::newer(earlier, &present.content));
+    if content.variant().is_some() {
+        let draft = variants::with_name(copy_of(key, &content));
         return commit(app, by, vec![draft], Vec::new(), condition, None).await.map(drop);
     }
     let terms = Terms { message: hotfixes::rollback_of(&key), ..Terms::default() };
-    apply_without_plan(app, by, (vec![copy_of(key, &revision.content)], Vec::new()), condition, terms).await.map(drop)
+    apply_without_plan(app, by, (vec![copy_of(key, &content)], Vec::new()), condition, terms).await.map(drop)
 }
 
 /// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys. Returns those that it has
@@ -163,10 +167,17 @@ pub(super) async fn apply_without_plan(
     commit(app, by, drafts, pieces, condition, Some(terms)).await.map(taken)
 }
 
-/// Returns the copies of configurations in `namespace`. Unknown numbers are left out. This is slow work.
-pub(crate) fn copies(app: &App, admitted: &Admitted, namespace: &str, originals: &[Original]) -> Result<Vec<Draft>> {
+/// Returns the copies of configurations in `namespace`. Unknown numbers are left out, and so are those outside of the
+/// namespace `source`, if there is one. This is slow work.
+pub(crate) fn copies(
+    app: &App,
+    admitted: &Admitted,
+    source: Option<&str>,
+    namespace: &str,
+    originals: &[Original],
+) -> Result<Vec<Draft>> {
     admitted.require_current()?;
-    let found = search::by_ids(app, admitted, Action::Read, originals.iter().map(|original| original.id))?;
+    let found = search::by_ids(app, admitted, Action::Read, source, originals.iter().map(|original| original.id))?;
     let mut drafts = Vec::new();
     for Original { id, group, data_id } in originals {
         let Some((key, configuration)) = found.get(id) else { continue };
@@ -207,6 +218,11 @@ pub(super) async fn commit(
     terms: Option<Terms>,
 ) -> Result<Outcome> {
     let table = app.registry.configurations();
+    // Members of 0.7.0 resolve the command too, and would create the key. So its proposer has to check this.
+    if app.has_group() && condition.expects_text() {
+        current::require(app).await?;
+        table.require_expected(&drafts, &condition)?;
+    }
     // A key keeps its origin. The command has to say so, because a stored Raft log must replay with the same result.
     for Draft { key, content } in drafts.iter_mut().filter(|draft| draft.content.variant().is_none()) {
         if !content.has_mark() && table.current(key).is_some_and(|current| current.content.has_mark()) {

@@ -34,7 +34,7 @@ pub(crate) struct Query {
     /// What the filter of the console asks of the text.
     pub(crate) text_part: Part,
     pub(crate) app: String,
-    /// Tags with commas, of which a configuration must have one.
+    /// Tags with commas, of which a configuration must have one. In a blurred search, one with `*` is a pattern.
     pub(crate) tags: String,
     /// Names of kinds with commas, of which a configuration must have one.
     pub(crate) kinds: String,
@@ -56,11 +56,13 @@ pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Ve
     check_serving(app, admitted)?;
     let (group, data_id) = (pattern(&query.group, query.is_blurred)?, pattern(&query.data_id, query.is_blurred)?);
     let text = pattern(&query.text, true)?;
+    let tags = tag_patterns(query)?;
     let fits = |pattern: &Option<Regex>, name: &str| pattern.as_ref().is_none_or(|one| one.is_match(name.as_bytes()));
     let mut found = Vec::new();
     for (key, configuration) in app.registry.configurations().list(namespace) {
         let content = &configuration.content;
-        let is_wanted = fits(&group, key.group()) && fits(&data_id, key.data_id()) && has_details(query, content);
+        let is_wanted =
+            fits(&group, key.group()) && fits(&data_id, key.data_id()) && has_details(query, &tags, content);
         if !is_wanted || !reads_all && !may(app, admitted, Action::Read, &key) {
             continue;
         }
@@ -75,17 +77,32 @@ pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Ve
     Ok(found)
 }
 
-fn has_details(query: &Query, content: &Content) -> bool {
-    let has_tag =
-        |tag: &str| content.detail(detail::TAGS).is_some_and(|all| all.split(',').any(|one| one.trim() == tag));
+fn tag_patterns(query: &Query) -> Result<Vec<Regex>> {
+    let tags: Vec<&str> =
+        query.tags.split(',').map(str::trim).filter(|tag| query.is_blurred && tag.contains('*')).collect();
+    if tags.iter().map(|tag| tag.len()).sum::<usize>() > MAX_PATTERN_BYTES {
+        return Err(too_long());
+    }
+    tags.into_iter().filter_map(|tag| pattern(tag, true).transpose()).collect()
+}
+
+fn too_long() -> Error {
+    Error::Input(format!("a pattern may have {MAX_PATTERN_BYTES} bytes"))
+}
+
+fn has_details(query: &Query, tag_patterns: &[Regex], content: &Content) -> bool {
+    let is_wanted = |tag: &str| {
+        query.tags.split(',').any(|wanted| wanted.trim() == tag)
+            || tag_patterns.iter().any(|one| one.is_match(tag.as_bytes()))
+    };
+    let has_tag = || content.detail(detail::TAGS).is_some_and(|all| all.split(',').map(str::trim).any(is_wanted));
     (query.app.is_empty() || content.detail(detail::APP) == Some(&query.app))
-        && (query.tags.is_empty() || query.tags.split(',').map(str::trim).any(has_tag))
+        && (query.tags.is_empty() || has_tag())
         && (query.kinds.is_empty() || query.kinds.split(',').any(|kind| Kind::named(kind) == content.kind))
 }
 
 /// Translates a pattern to a regular expression, whose time is linear in the text. An empty pattern gives `None`.
 fn pattern(text: &str, is_blurred: bool) -> Result<Option<Regex>> {
-    let too_long = || Error::Input(format!("a pattern may have {MAX_PATTERN_BYTES} bytes"));
     if text.is_empty() || text.len() > MAX_PATTERN_BYTES {
         return if text.is_empty() { Ok(None) } else { Err(too_long()) };
     }
@@ -104,11 +121,13 @@ fn pattern(text: &str, is_blurred: bool) -> Result<Option<Regex>> {
     RegexBuilder::new(&expression).dot_matches_new_line(true).build().map(Some).map_err(|_| too_long())
 }
 
-/// Finds configurations by their numbers, and fails unless the caller has the right for `action` on all of them.
+/// Finds configurations by their numbers, in the namespace `only` or in all. Fails unless the caller has the right for
+/// `action` on all that it finds.
 pub(crate) fn by_ids(
     app: &App,
     admitted: &Admitted,
     action: Action,
+    only: Option<&str>,
     ids: impl ExactSizeIterator<Item = u64>,
 ) -> Result<BTreeMap<u64, Found>> {
     if ids.len() > MAX_AT_ONCE {
@@ -116,7 +135,7 @@ pub(crate) fn by_ids(
     }
     check_serving(app, admitted)?;
     let (ids, mut found): (HashSet<u64>, _) = (ids.collect(), BTreeMap::new());
-    for (key, configuration) in app.registry.configurations().list(None) {
+    for (key, configuration) in app.registry.configurations().list(only) {
         let id = key.id();
         if ids.contains(&id) {
             require(app, admitted, action, &key)?;

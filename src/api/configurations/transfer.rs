@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::publish::{MAX_AT_ONCE, Publication, Publisher, apply_without_plan, check_drafts, packed};
 use super::search::Found;
 use super::texts::{self, Form};
-use super::{hotfixes, plan, require, shared};
+use super::{hotfixes, keep, plan, require, shared};
 use crate::api::App;
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
@@ -32,7 +32,8 @@ pub(crate) struct Transfer {
     pub(crate) unrecognized: Vec<String>,
 }
 
-/// Publishes the configurations of an archive or an SQL dump in `namespace`, as one change set.
+/// Publishes the configurations of an archive or an SQL dump in `namespace`, as one change set. A configuration keeps
+/// the type and the details that the file doesn't name.
 pub(crate) async fn import(
     app: &App,
     by: &Publisher,
@@ -44,7 +45,13 @@ pub(crate) async fn import(
     let _turn = shared(app).importing.lock().await;
     let namespace = namespace.to_owned();
     let is_dump = !bytes.starts_with(b"PK") && dump::is_dump(&bytes);
-    let work = move || if is_dump { read_dump(&namespace, &bytes) } else { read_checked(&namespace, &bytes) };
+    by.admitted.require_current()?;
+    let registry = app.registry.clone();
+    let work = move || {
+        let known = |key: &Key| registry.configurations().current(key).map(|current| current.content.kind);
+        let usual_kind = |key: &Key| known(key).unwrap_or_else(|| Kind::of_file(key.data_id()));
+        if is_dump { read_dump(&namespace, &bytes, &usual_kind) } else { read_checked(&namespace, &bytes, &usual_kind) }
+    };
     let (publications, unrecognized, labels) = shared(app).workers.run(by.peer, work).await??;
     let keys: Vec<Key> = publications.iter().map(|one| one.key.clone()).collect();
     if keys.is_empty() {
@@ -52,37 +59,45 @@ pub(crate) async fn import(
     }
     keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
     let labels = plan::missing_labels(app, &by.admitted, labels, keys.iter().map(Key::namespace).collect())?;
-    let (texts, terms) =
-        (packed(app, by, publications).await?, Terms { message: hotfixes::IMPORT.into(), labels, ..Terms::default() });
-    let taken = apply_without_plan(app, by, texts, condition, terms).await?;
+    let (mut drafts, pieces) = packed(app, by, publications).await?;
+    for Draft { key, content } in drafts.iter_mut().filter(|_| condition == Condition::Overwrite) {
+        if let Some(before) = app.registry.configurations().current(key) {
+            content.details = keep::unnamed(Some(&before.content), content.text, content.details.iter());
+        }
+    }
+    let terms = Terms { message: hotfixes::IMPORT.into(), labels, ..Terms::default() };
+    let taken = apply_without_plan(app, by, (drafts, pieces), condition, terms).await?;
     Ok(Transfer { keys, taken, unrecognized })
 }
 
 /// The texts of a file, sentences about what it leaves out, and its namespaces.
 type Contents = (Vec<Publication>, Vec<String>, BTreeMap<String, LabelText>);
 
-fn read_checked(namespace: &str, bytes: &[u8]) -> Result<Contents> {
-    let (publications, unrecognized) = read(namespace, bytes)?;
+/// Returns the type of a configuration for which the file names none.
+type UsualKind<'a> = &'a dyn Fn(&Key) -> Kind;
+
+fn read_checked(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<Contents> {
+    let (publications, unrecognized) = read(namespace, bytes, usual_kind)?;
     publications.iter().try_for_each(Publication::check)?;
     Ok((publications, unrecognized, BTreeMap::new()))
 }
 
 /// A request can't leave its namespace out, so the public one stands for those that the dump names.
-fn read_dump(namespace: &str, bytes: &[u8]) -> Result<Contents> {
+fn read_dump(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<Contents> {
     let choice =
         Choice { namespace: (namespace != DEFAULT_NAMESPACE).then(|| namespace.to_owned()), ..Choice::default() };
     let source = import::of_files(vec![("the dump".into(), bytes.to_vec())], &choice)?;
     let mut publications = Vec::new();
     for wanted in source.texts {
         let key = wanted.key().map_err(|error| Error::Input(format!("{}: {error}", wanted.place)))?;
-        let kind = wanted.kind.unwrap_or_else(|| Kind::of_file(key.data_id()));
+        let kind = wanted.kind.unwrap_or_else(|| usual_kind(&key));
         publications.push(Publication { key, text: wanted.text, kind, details: wanted.details.into_iter().collect() });
     }
     Ok((publications, source.remarks, source.labels))
 }
 
 /// Returns what an archive would publish in `namespace`, and the names of the files that are no configurations.
-fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)> {
+fn read(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<(Vec<Publication>, Vec<String>)> {
     let Archive { configurations, mut unrecognized } = archive::read(bytes, MAX_AT_ONCE)?;
     let mut publications = Vec::new();
     let mut named: HashSet<_> = configurations.iter().map(|one| (one.group.clone(), one.data_id.clone())).collect();
@@ -94,6 +109,7 @@ fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<Publication>, Vec<String>)
                 unrecognized.push(format!("Item differs from another only by blanks: {group}/{data_id}"));
             }
             Ok(key) if !text.trim().is_empty() => {
+                let kind = kind.unwrap_or_else(|| usual_kind(&key));
                 publications.push(Publication { key, text, kind, details: details.into_iter().collect() });
             }
             Ok(_) => unrecognized.push(format!("Item is blank: {group}/{data_id}")),
@@ -149,7 +165,7 @@ fn write(
 fn try_import(contents: &[(&Key, &Content)], bytes: &[u8]) -> Result<()> {
     let Some((first, Content { text, .. })) = contents.first() else { return Ok(()) };
     let mut drafts = Vec::new();
-    for publication in read(first.namespace(), bytes)?.0 {
+    for publication in read(first.namespace(), bytes, &|_| Kind::Text)?.0 {
         publication.check().map_err(|error| Error::Input(format!("{}: {error}", publication.key)))?;
         // The size of a draft doesn't depend on its text.
         let Publication { key, kind, details, .. } = publication;

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use super::listen::Listening;
-use super::publish::Publisher;
-use super::{check_readable, require};
+use super::publish::{self, Publisher};
+use super::{check_readable, keep, require};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
 use crate::error::Result;
@@ -64,5 +64,21 @@ pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str) -> Resu
 /// Makes a variant the text for all clients, and ends it. `condition` can demand that the variant has a certain text.
 pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
+    by.admitted.require_current()?;
+    let table = app.registry.configurations();
+    // The command takes the type and the details of the variant. So that first gets those that were set after it.
+    if let (Some(variant), Some(current)) = (table.text(&key, Some(name)), table.current(&key))
+        && current.modified.time_us > variant.modified.time_us
+        && let content = keep::newer(&variant.content, &current.content)
+        && (content.kind != variant.content.kind
+            || variant.content.details.iter().any(|(name, value)| content.detail(name) != Some(value)))
+    {
+        let seen = if condition == Condition::Overwrite {
+            Condition::Md5(content.text.md5.hex().into())
+        } else {
+            condition.clone()
+        };
+        publish::commit(app, by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
+    }
     by.run(app, ConfigurationChange::Promote(key, name.into(), condition, by.signature(app))).await.map(drop)
 }

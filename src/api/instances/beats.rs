@@ -100,8 +100,7 @@ pub(super) fn note_registration(slot: &Slot) {
 }
 
 /// Finds the instance of a heartbeat. Outside of the named cluster, persistent instances and those of gRPC clients don't
-/// count, because they send no heartbeats. If several clusters have the address, the instance counts as unknown, so that
-/// its client registers again.
+/// count, because they send no heartbeats. If several clusters have the address, the instance counts as unknown.
 #[inline]
 fn target(registry: &Registry, service: &Service, place: Place<'_>, search: Search) -> Option<Arc<Slot>> {
     listed(registry, service, place).or_else(|| {
@@ -144,6 +143,13 @@ pub(crate) fn beat(
     }
     heard.commands.extend(heals.then(|| Command::TurnHealthy(slot.key(service.key()))));
     Some(heard)
+}
+
+/// Whether a heartbeat that names no cluster, and that [`beat`] has not recorded, is that of a persistent instance in
+/// another cluster. Its client must not get a twin in `DEFAULT`. Fails if several clusters have the address.
+pub(crate) fn is_of_persistent(app: &App, _: &Admitted, key: InstanceKey) -> Result<bool> {
+    let key = Search::Unnamed.meant(&app.registry, key, Choice::Named)?;
+    Ok(!key.ephemeral && app.registry.find(&key).is_some())
 }
 
 /// Pauses the timeout of the instance that an unchecked heartbeat names, and changes nothing else. The pause is undone

@@ -1,7 +1,7 @@
 //! Says which instance a request means.
 //!
 //! An address can be spelled in several ways, and it can have an ephemeral and a persistent instance at once. Many
-//! requests don't say which of the two they mean. Since Nacos 2, they may not name the cluster either. Every request
+//! requests don't say which of the two they mean, and they may not name the cluster either. Every request
 //! about an existing instance finds that cluster by [`Search::locate`].
 
 use std::sync::Arc;
@@ -53,9 +53,17 @@ pub(crate) enum Search {
     /// `DEFAULT` stands for any cluster, unless it has the instance itself. Nacos 2 and 3 have one instance for each
     /// address, so their callers leave the cluster out, and their libraries then send `DEFAULT`.
     ByAddress,
+    /// The same, for a change or a heartbeat that names no cluster at all.
+    Unnamed,
 }
 
 impl Search {
+    /// Returns the search of a change or a heartbeat, where this is that of a read.
+    #[inline]
+    pub(crate) fn for_change(self, names_cluster: bool) -> Self {
+        if names_cluster { self } else { Self::Unnamed }
+    }
+
     pub(crate) fn of(dialect: Dialect) -> Self {
         match dialect {
             Dialect::Nacos1 => Self::InCluster,
@@ -65,7 +73,7 @@ impl Search {
 
     /// Whether the search for `key` goes on in the other clusters.
     pub(super) fn goes_on(self, registry: &Registry, key: &InstanceKey, choice: Choice) -> bool {
-        self == Self::ByAddress && *key.cluster == *DEFAULT_CLUSTER && !finds(registry, key, choice)
+        self != Self::InCluster && *key.cluster == *DEFAULT_CLUSTER && !finds(registry, key, choice)
     }
 
     /// Returns `key` with the cluster in which `choice` finds an instance, or unchanged if there is none.

@@ -1,13 +1,14 @@
 //! Says what an update does, for each dialect and kind of instance.
 //!
-//! Scripts were written against three versions of Nacos, which disagree on what happens to the fields that an update
-//! doesn't name. A dialect and a verb give one of three *ways*, and [`effect`] is the table of ways and kinds.
+//! An update keeps the fields that it doesn't name. But scripts were written against three versions of Nacos, which
+//! disagree on the metadata, the health and unknown instances. A dialect and a verb give one of three *ways*, and
+//! [`effect`] is the table of ways and kinds.
 
 use super::meant::{Choice, exists, meant};
 use super::{Dialect, Request, address_of, checked_weight};
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::{Command, Patch};
-use crate::model::{Instance, InstanceKey, Metadata};
+use crate::model::command::{Command, Keys, Patch};
+use crate::model::{Instance, InstanceKey};
 use crate::registry::Registry;
 use crate::wire::number;
 
@@ -22,7 +23,8 @@ pub enum Verb {
 
 /// How much of an instance an update is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Way {
+enum Way {
+    /// The named fields, but not the health. The request also describes an instance, in case there is none.
     Whole,
     /// The named fields, of which the metadata are one.
     Fields,
@@ -33,7 +35,7 @@ pub(crate) enum Way {
 
 /// The instance that an update means.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Found {
+enum Found {
     Nothing,
     /// It doesn't exist, and connected clients use its service.
     NothingAmongConnected,
@@ -42,20 +44,15 @@ pub(crate) enum Found {
     /// It is persistent, and the request doesn't say so or connected clients use its service. Such a request is hardly
     /// meant for Nacos 1.4.
     PersistentOfLater,
-    /// It lives by heartbeats and the request says so, but a persistent instance has the same address.
-    Shadowed,
     Connected,
 }
 
+#[derive(Clone, Copy)]
 enum Effect {
-    /// The instance gets all fields anew, and is created if the request allows that.
-    Replace,
+    /// The instance is created if the request allows that.
+    Create,
     /// It gets the named fields.
-    Patch,
-    /// It gets the named fields and keys, but keeps its health.
-    Amend,
-    /// The same, by replacing the instance, because the other commands would find the persistent one.
-    Rewrite,
+    Patch(Keys),
     /// Its override gets the named fields and keys. For Nacos 3, these keys replace those of earlier updates.
     Override,
     /// The request is refused, in the words of Nacos for `PUT` and for `PATCH`.
@@ -72,12 +69,12 @@ fn way(dialect: Dialect, verb: Verb) -> Way {
 }
 
 fn effect(way: Way, found: Found) -> Effect {
+    let [replacing, merging] = [Keys::Replaced, Keys::Kept].map(Effect::Patch);
     let [whole, fields, keys] = match found {
-        Found::Nothing => [Effect::Replace, Effect::NotFound, Effect::NotFound],
+        Found::Nothing => [Effect::Create, Effect::NotFound, Effect::NotFound],
         Found::NothingAmongConnected => [Effect::NotExist, Effect::NotFound, Effect::NotFound],
-        Found::Plain => [Effect::Replace, Effect::Patch, Effect::Amend],
-        Found::PersistentOfLater => [Effect::Amend, Effect::Patch, Effect::Amend],
-        Found::Shadowed => [Effect::Replace, Effect::Patch, Effect::Rewrite],
+        Found::Plain => [replacing, replacing, merging],
+        Found::PersistentOfLater => [merging, replacing, merging],
         Found::Connected => [Effect::Override, Effect::Override, Effect::Override],
     };
     match way {
@@ -92,21 +89,21 @@ impl Request {
     ///
     /// # Errors
     /// A refusal if a field is invalid, or if the instance doesn't exist and is not to be created.
-    pub fn update(mut self, registry: &Registry, verb: Verb) -> Result<Command> {
-        self.key = self.search.locate(registry, self.key, Choice::NamedFirst)?;
+    pub fn update(self, registry: &Registry, verb: Verb) -> Result<Command> {
         let way = way(self.dialect, verb);
         let whole = (way == Way::Whole).then(|| self.described()).transpose()?;
-        let (key, found) = self.find(registry, way);
+        let (key, found) = self.find(registry, way)?;
         let Patch { metadata, app, weight, healthy, enabled } = self.named;
-        let (app, healthy) = (app.filter(|_| way != Way::Whole), healthy.filter(|_| way != Way::Keys));
+        // A library adds the name of its own application to every request.
+        let app = if way == Way::Whole && self.is_of_library { None } else { app };
+        let sets_health = way == Way::Fields || (way == Way::Whole && matches!(found, Found::Connected));
+        let healthy = if sets_health { healthy } else { None };
         let replaces_keys = self.dialect == Dialect::Nacos3 && matches!(metadata, Some(Some(_)));
         let named = || Ok(Patch { metadata, app, weight: weight.map(checked_weight).transpose()?, healthy, enabled });
         match effect(way, found) {
-            Effect::Replace if self.may_create => Ok(Command::Register(key, whole.unwrap_or_default())),
-            Effect::Replace => Ok(replacement(key, whole.unwrap_or_default())),
-            Effect::Patch => named().map(|named| Command::Patch(address_of(key), named)),
-            Effect::Amend => named().map(|named| amendment(key, named)),
-            Effect::Rewrite => rewritten(registry, key, named()?),
+            Effect::Create if self.may_create => Ok(Command::Register(key, whole.unwrap_or_default())),
+            Effect::Create => Ok(replacement(key, whole.unwrap_or_default())),
+            Effect::Patch(keys) => named().map(|named| patch(key, named, keys)),
             Effect::Override if replaces_keys => named().map(|named| Command::OverrideAnew(key, named)),
             Effect::Override => named().map(|named| Command::Override(key, named)),
             Effect::NotExist => Err(not_exist(&key)),
@@ -114,18 +111,36 @@ impl Request {
         }
     }
 
-    pub(crate) fn find(&self, registry: &Registry, way: Way) -> (InstanceKey, Found) {
-        let named = || meant(registry, self.key.clone(), Choice::Named);
-        let is_named = self.names_kind && self.key.ephemeral;
+    /// Returns the commands of an update, that of a persistent instance first.
+    ///
+    /// Callers get an address while any of its instances is enabled. So an update that disables one, and names no kind,
+    /// also reaches the instance of the other kind. One that enables it undoes that.
+    pub(super) fn updates(self, registry: &Registry, verb: Verb) -> Result<Vec<Command>> {
+        let mut commands = vec![self.clone().update(registry, verb)?];
+        let Some(enabled) = self.named.enabled.filter(|_| !self.names_kind) else { return Ok(commands) };
+        let (key, _) = self.find(registry, way(self.dialect, verb))?;
+        let twin = meant(registry, InstanceKey { ephemeral: !key.ephemeral, ..key }, Choice::Named);
+        if exists(registry, &twin) {
+            let named = if enabled { Patch { enabled: Some(true), ..Patch::default() } } else { self.named };
+            let place = usize::from(twin.ephemeral);
+            commands.insert(place, Self { key: twin, names_kind: true, named, ..self }.update(registry, verb)?);
+        }
+        Ok(commands)
+    }
+
+    /// Whether an update finds an instance.
+    pub(super) fn finds_any(&self, registry: &Registry, verb: Verb) -> Result<bool> {
+        let (key, _) = self.find(registry, way(self.dialect, verb))?;
+        Ok(exists(registry, &key))
+    }
+
+    fn find(&self, registry: &Registry, way: Way) -> Result<(InstanceKey, Found)> {
         let choice = match way {
             Way::Whole => Choice::AsIn14 { names_kind: self.names_kind },
-            _ if is_named && registry.is_connected(&named()) => Choice::Named,
+            Way::Fields | Way::Keys if self.names_kind => Choice::NamedFirst,
             Way::Fields | Way::Keys => Choice::PersistentFirst,
         };
-        let key = meant(registry, self.key.clone(), choice);
-        if way == Way::Keys && is_named && !key.ephemeral && exists(registry, &named()) {
-            return (named(), Found::Shadowed);
-        }
+        let key = self.search.meant(registry, self.key.clone(), choice)?;
         // This looks at all instances of the service, and only one way depends on it.
         let has_connected = || way == Way::Whole && registry.has_connected(&key.service);
         let found = match exists(registry, &key) {
@@ -135,7 +150,7 @@ impl Request {
             true if !key.ephemeral && (self.key.ephemeral || has_connected()) => Found::PersistentOfLater,
             true => Found::Plain,
         };
-        (key, found)
+        Ok((key, found))
     }
 }
 
@@ -143,7 +158,7 @@ pub(crate) fn not_exist(key: &InstanceKey) -> Error {
     Error::Refused(format!("instance not exist: {}", key.printed()))
 }
 
-/// Returns the command that replaces an instance, with the description that Nacos gives if it doesn't exist.
+/// Returns the command that adds an instance whose address another cluster has, and otherwise fails in the words of Nacos.
 fn replacement(key: InstanceKey, instance: Instance) -> Command {
     let mut weight = Vec::new();
     number::java_decimal(instance.weight, &mut weight);
@@ -152,22 +167,17 @@ fn replacement(key: InstanceKey, instance: Instance) -> Command {
     Command::Replace(key, instance, text)
 }
 
-fn rewritten(registry: &Registry, key: InstanceKey, named: Patch) -> Result<Command> {
-    let mut instance = Instance::clone(&registry.find(&key).ok_or_else(|| not_exist(&key))?.instance());
-    if let Some(Some(keys)) = &named.metadata {
-        instance.metadata = Some(instance.metadata.iter().chain([keys]).flat_map(Metadata::iter).collect());
+fn patch(key: InstanceKey, mut named: Patch, mut keys: Keys) -> Command {
+    // Without keys to merge, both commands do the same, and the stored form of a patch has a lower format level.
+    if keys == Keys::Kept && named.metadata.iter().flatten().all(|added| added.is_empty()) {
+        named.metadata = None;
+        keys = Keys::Replaced;
     }
-    instance.app = named.app.or(instance.app);
-    instance.weight = named.weight.unwrap_or(instance.weight);
-    instance.enabled = named.enabled.unwrap_or(instance.enabled);
-    Ok(replacement(key, instance))
-}
-
-/// Without keys, a patch does the same, and its stored form has a lower format level.
-fn amendment(key: InstanceKey, named: Patch) -> Command {
-    let has_keys = named.metadata.iter().flatten().any(|keys| !keys.is_empty());
-    let named = Patch { healthy: None, metadata: named.metadata.filter(|_| has_keys), ..named };
-    if has_keys { Command::Amend(address_of(key), named) } else { Command::Patch(address_of(key), named) }
+    match keys {
+        _ if key.ephemeral => Command::PatchEphemeral(address_of(key), named, keys),
+        Keys::Replaced => Command::Patch(address_of(key), named),
+        Keys::Kept => Command::Amend(address_of(key), named),
+    }
 }
 
 #[cfg(test)]

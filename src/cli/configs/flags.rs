@@ -6,7 +6,6 @@ use std::time::Duration;
 use clap::ColorChoice;
 
 use crate::cli::remote::{self, ServerFlags};
-use crate::model::DEFAULT_GROUP;
 use crate::model::configuration::Dialect;
 use crate::settings::flags::dialect;
 use crate::settings::span::span;
@@ -61,12 +60,12 @@ pub(crate) enum ConfigsCommand {
     ///
     /// The output has the stored bytes. Only on a terminal are control characters escaped.
     Get {
-        /// Data id of the configuration
+        /// Data id of the configuration, or GROUP/DATA_ID
         #[arg(value_parser = remote::filled)]
         data_id: String,
-        /// Group of the configuration
-        #[arg(long, value_name = "NAME", default_value = DEFAULT_GROUP, value_parser = remote::filled)]
-        group: String,
+        /// Group of the configuration [default: DEFAULT_GROUP]
+        #[arg(long, value_name = "NAME", value_parser = remote::filled)]
+        group: Option<String>,
     },
     /// Check the names and the syntax of a source, without a server
     #[command(

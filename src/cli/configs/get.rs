@@ -9,16 +9,25 @@ use crate::cli::remote::Remote;
 use crate::cli::terminal;
 use crate::client::reader::text;
 use crate::error::{Error, Result};
+use crate::model::configuration::Key;
 use crate::model::verdict::Verdict;
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 use crate::wire::inventory::Name;
 
 /// The verdict is bad if there is no such configuration.
-pub(super) fn run(flags: &ConfigsFlags, group: &str, data_id: &str) -> Result<Verdict> {
+pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str) -> Result<Verdict> {
     if flags.no_texts {
         return Err(Error::Input("get prints the content of a configuration, which --no-texts forbids".into()));
     }
+    // The other commands print these forms.
+    let mut parts = name.rsplitn(3, '/');
+    let data_id = parts.next().unwrap_or_default();
+    let group = agreed(name, "--group", group, parts.next())?.unwrap_or(DEFAULT_GROUP);
+    let namespace = agreed(name, "--namespace", flags.namespace.as_deref(), parts.next())?;
+    Key::new(DEFAULT_NAMESPACE, group, data_id)
+        .map_err(|illegal| Error::Input(format!("{name}: {}", Error::from(illegal).message())))?;
     let remote = Remote::find(&flags.server)?;
-    let namespace_id = remote.enter(flags.namespace.as_deref())?;
+    let namespace_id = remote.enter(namespace)?;
     let asked = Name { namespace_id, group_name: group.to_owned(), name: data_id.to_owned() };
     // Read as a client does, this could be a gray release, and a typing error would be reported as a failed lookup.
     let params = [("show", "all"), ("tenant", &asked.namespace_id), ("group", group), ("dataId", data_id)];
@@ -39,4 +48,14 @@ pub(super) fn run(flags: &ConfigsFlags, group: &str, data_id: &str) -> Result<Ve
         terminal::print(content)?;
     }
     Ok(Verdict::Good)
+}
+
+/// Returns the value of a `flag`, or the `part` of the `name` that says the same.
+fn agreed<'a>(name: &str, flag: &str, value: Option<&'a str>, part: Option<&'a str>) -> Result<Option<&'a str>> {
+    match (value, part) {
+        (Some(value), Some(part)) if value != part => {
+            Err(Error::Input(format!("{name} doesn't agree with {flag} {value}")))
+        }
+        _ => Ok(value.or(part)),
+    }
 }

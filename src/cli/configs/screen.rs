@@ -80,7 +80,7 @@ impl Screen {
 
     pub(super) fn json(&self, value: &impl Serialize) {
         if self.is_json {
-            let _ = writeln!(io::stdout(), "{}", serde_json::to_string_pretty(value).unwrap_or_default());
+            let _ = terminal::print(&terminal::json(value));
         }
     }
 

@@ -37,8 +37,8 @@ pub(super) struct Server {
 impl Server {
     /// Logs in to the server of `--server`.
     pub(super) fn of(flags: &ConfigsFlags) -> Result<Self> {
-        let ServerFlags { server, username, password } = &flags.server;
-        Self::open(["--server", "--username"], server, username, password)
+        let ServerFlags { username, password, .. } = &flags.server;
+        Self::open(["--server", "--username"], &flags.server.url()?, username, password)
     }
 
     /// Logs in to a server that is a source. It never gets the password of the target.
@@ -80,8 +80,12 @@ impl Server {
         Ok((names.collect(), page.get("totalCount").and_then(Value::as_u64).unwrap_or_default() as usize))
     }
 
-    /// Like [`id_of`](Self::id_of), for the commands about the past. An emptied namespace may still have change sets.
+    /// Like [`id_of`](Self::id_of), for the commands about the past. An emptied namespace may still have change sets,
+    /// and `*` stands for those of all.
     pub(super) fn id_in_change_sets(&self, text: &str) -> Result<String> {
+        if text == "*" {
+            return Ok(text.to_owned());
+        }
         let has_it = |set: &Listed| set.namespaces.iter().any(|id| id == text);
         self.namespaces.id_of(text, || Ok(self.has_configurations(text)? || self.change_sets(None)?.iter().any(has_it)))
     }

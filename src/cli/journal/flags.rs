@@ -22,13 +22,13 @@ Exit codes:
 /// Flags of `nacre journal`.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub(crate) struct JournalFlags {
-    /// URL of the node, such as http://127.0.0.1:8848
+    /// URL of the node, such as http://127.0.0.1:8848 [env: NACRE_SERVER]
     ///
-    /// Without it, the command reads the file in the data directory.
+    /// Without either, or with --home or --data-dir, the command reads the file in the data directory.
     #[arg(long, value_name = "URL", conflicts_with_all = ["home", "data_dir"])]
     pub(crate) server: Option<String>,
     /// User to log in as [default: NACRE_USERNAME, if the node asks for a login]
-    #[arg(long, value_name = "NAME", requires = "password", requires = "server", help_heading = "Authentication")]
+    #[arg(long, value_name = "NAME", requires = "password", conflicts_with_all = ["home", "data_dir"], help_heading = "Authentication")]
     pub(crate) username: Option<String>,
     /// Password of the user
     ///

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 
 use super::flags::JournalFlags;
+use crate::cli::whereabouts;
 use crate::client::endpoint::Endpoint;
 use crate::client::namespaces::Namespaces;
 use crate::client::{Client, Login};
@@ -27,7 +28,11 @@ pub(super) enum Source {
 
 impl Source {
     pub(super) fn of(flags: &JournalFlags) -> Result<Self> {
-        let Some(server) = &flags.server else {
+        let names_folder = flags.home.is_some() || flags.data_dir.is_some();
+        let named = if names_folder { None } else { whereabouts::named(flags.server.as_deref()) };
+        // Only a node takes a login.
+        let server = if flags.username.is_some() { Some(whereabouts::url(named.as_deref(), None)?) } else { named };
+        let Some(server) = &server else {
             let configured = || Config::of_home(flags.home.clone()).map(|config| config.data_dir);
             let dir = flags.data_dir.clone().map_or_else(configured, Ok);
             return dir.map(Self::Folder).map_err(|error| Error::Input(error.to_string()));

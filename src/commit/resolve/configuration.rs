@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::{Resolved, label};
+use super::{Resolved, Visible, label};
 use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::command::Outcome;
@@ -38,8 +38,16 @@ impl Act<'_> {
     }
 }
 
-pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Result<Resolved> {
+pub(super) fn resolve(visible: Visible<'_>, change: &ConfigurationChange) -> Result<Resolved> {
+    let registry = visible.registry;
     let table = registry.configurations();
+    // An entry of the Raft log creates a missing key whatever it expects, as it does on a member of 0.7.0.
+    if let ConfigurationChange::Publish { drafts, condition, .. } | ConfigurationChange::Apply { drafts, condition, .. } =
+        change
+        && !visible.only_agreed
+    {
+        table.require_expected(drafts, condition)?;
+    }
     match change {
         ConfigurationChange::Store(pieces) => Resolved::rows(missing(table, pieces).map(piece_row).collect()),
         ConfigurationChange::Publish { pieces, drafts, condition, by } => {

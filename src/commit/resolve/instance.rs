@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{Resolved, Source, Step, Visible, check_row, connected};
 use crate::commit::stamp;
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::{Address, MetadataChange, Outcome, Patch, Scope};
+use crate::model::command::{Address, Keys, MetadataChange, Outcome, Patch, Scope};
 use crate::model::fact::{Stamp, Version};
 use crate::model::{Instance, InstanceKey, Metadata, Row, ServiceKey};
 use crate::registry::{Lookup, Registry, Service, check_cluster_name, check_storable_name, is_cluster_name};
@@ -247,13 +247,6 @@ pub(super) fn at_address(visible: Visible<'_>, address: &Address) -> Option<(Ins
     of_kind(false).or_else(|| of_kind(true))
 }
 
-/// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.
-#[derive(PartialEq)]
-pub(super) enum Keys {
-    Replaced,
-    Kept,
-}
-
 pub(super) fn patch(
     visible: Visible<'_>,
     address: &Address,
@@ -262,14 +255,21 @@ pub(super) fn patch(
     stamp: Stamp,
 ) -> Result<Resolved> {
     let has_persistent = visible.registry.find(&address.instance_key(false)).is_some();
-    let key = address.instance_key(true);
-    if !has_persistent && !visible.only_agreed && visible.registry.is_connected(&key) {
+    patch_one(visible, address.instance_key(!has_persistent), patch, keys, stamp)
+}
+
+pub(super) fn patch_one(
+    visible: Visible<'_>,
+    key: InstanceKey,
+    patch: &Patch,
+    keys: Keys,
+    stamp: Stamp,
+) -> Result<Resolved> {
+    if key.ephemeral && !visible.only_agreed && visible.registry.is_connected(&key) {
         return connected::patch(visible.registry, &key, patch, stamp);
     }
-    let Some((key, found)) = at_address(visible, address) else {
-        return Err(Refusal::UnknownInstance.about(""));
-    };
-    let before = found.slot.as_ref().map(|slot| slot.instance()).unwrap_or_default();
+    let found = visible.find(&key);
+    let before = found.slot.as_ref().ok_or_else(|| Refusal::UnknownInstance.about(""))?.instance();
     let mut instance = (*before).clone();
     match &patch.metadata {
         Some(named) if keys == Keys::Kept || before.is_detached() => {

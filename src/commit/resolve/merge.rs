@@ -97,6 +97,7 @@ impl Merger<'_> {
             // the received copy. Without checks, operators set it through Raft, and a sender at another position of the
             // log may not know of that. At the same position, only the last check can have left a difference.
             if !self.registry.is_unchecked(key) || fact.age() == Age::Position(self.registry.raft_position()) {
+                self.steps.extend(Step::port(&found, !fact.instance.enabled));
                 self.steps.extend(Step::health(found, fact.instance.healthy));
             }
             return;

@@ -16,6 +16,7 @@ type Table = &'static [(&'static str, &'static str)];
 
 /// What `alarms::incidents` writes.
 const INCIDENTS: Table = &[
+    ("{~}, it was marked as unhealthy", "{}，已被标记为不健康"),
     ("{~}, its client was rejected for lack of a valid login", "{}，客户端没有有效的登录凭据，已被拒绝"),
     ("{~}, its client was rejected for lack of a permission", "{}，客户端缺少权限，已被拒绝"),
     ("{~}, subscribers: {}", "{}，订阅者：{}"),

@@ -49,10 +49,11 @@ pub(in crate::console) fn row(view: &View, incident: &Incident) -> Markup {
                 }
                 a href=(view.service_href(key, "timeline")) { (key.plain_name()) } (namespace_badge(view, key)) " " (mark(view, *form))
                 br; small { (state) " " (time(*since_ms, "%H:%M:%S")) " (" (age) ")" }
-                @if let Some(Ended { instance, cause, rejection }) = ended {
+                @if let Some(ended @ Ended { instance, cause, rejection, .. }) = ended {
+                    @let cause = if ended.is_marked() { own.by_mark } else { lines::cause(own, *cause) };
                     br; small {
                         (which) " " code { (instance) } ", "
-                        (rejection.map_or(lines::cause(own, *cause), |reason| rejected(view.words, reason)))
+                        (rejection.map_or(cause, |reason| rejected(view.words, reason)))
                     }
                 }
                 br; small {

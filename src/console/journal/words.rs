@@ -71,6 +71,7 @@ words! {
 
     // Causes
     by_request: "it was deregistered or taken offline" / "已注销或下线";
+    by_mark: "it was marked as unhealthy" / "已被标记为不健康";
     by_beat: "heartbeat received" / "收到心跳";
     by_silence: "its client stopped responding" / "客户端无心跳";
     by_death: "its process has ended" / "进程已退出";

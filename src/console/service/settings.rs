@@ -12,7 +12,6 @@ use crate::console::view::View;
 use crate::console::widgets::number;
 use crate::console::words::fill;
 use crate::model::{ClusterSettings, HealthChecker, Metadata, Selector, ServiceSettings, minimum};
-use crate::wire::selector;
 
 pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
     let (words, settings) = (view.words, service.settings());
@@ -53,16 +52,11 @@ fn edit_button(view: &View, dialog: &str) -> Markup {
 
 fn service_dialog(view: &View, service: &Service, settings: &ServiceSettings) -> Markup {
     let words = view.words;
-    let mut selector = Vec::new();
-    selector::write_json(&settings.selector, &mut selector);
-    // The API decodes the parameter `selector` twice, so the value is encoded once more here.
-    let selector: String = form_urlencoded::byte_serialize(&selector).collect();
     let threshold = html! { input type="number" name="protectThreshold" value=(settings.protect_threshold) min="0" max="1" step="any" required; };
     let needed = html! { input type="number" data-metadata=(minimum::KEY) value=[settings.metadata.get(minimum::KEY).map(str::trim)] min="0" max=(minimum::MAX); };
     let others: Metadata = settings.metadata.iter().filter(|(name, _)| *name != minimum::KEY).collect();
     let fields = html! {
         (service_fields(service.key()))
-        (hidden([("selector", &*selector)]))
         (field(words.threshold, threshold, words.threshold_hint))
         (field(words.minimum, needed, words.minimum_hint))
         (field(words.metadata, metadata_field(&others), words.lines_hint))
@@ -74,7 +68,8 @@ fn cluster_card(view: &View, service: &Service, name: &str, settings: &ClusterSe
     let words = view.words;
     let checker = match &settings.checker {
         HealthChecker::Tcp => "TCP".to_owned(),
-        HealthChecker::Http { path, headers, .. } => format!("HTTP {path} {headers}"),
+        HealthChecker::Http { path, headers, expected_code: 0 | 200 } => format!("HTTP {path} {headers}"),
+        HealthChecker::Http { path, headers, expected_code } => format!("HTTP {path} {headers} → {expected_code}"),
         // The password of the MySQL user is never shown.
         HealthChecker::Mysql { user, cmd, .. } => {
             format!("MySQL {} {}", user.as_deref().unwrap_or_default(), cmd.as_deref().unwrap_or_default())
@@ -138,15 +133,17 @@ fn cluster_dialog(view: &View, service: &Service, name: &str, settings: &Cluster
             option value="false" selected[!settings.use_instance_port] { (words.check_port) }
         }
     };
+    let expected = if check.expected_code == 0 { 200 } else { check.expected_code };
+    let status = html! { input type="number" name="healthChecker.expectedResponseCode" value=(expected) min="200" max="599" required; };
     let password =
         html! { input type="password" name="healthChecker.pwd" value=(check.password) autocomplete="new-password"; };
     let fields = html! {
         (service_fields(service.key()))
         (hidden([("clusterName", name)]))
-        @if check.expected_code != 0 { input type="hidden" name="healthChecker.expectedResponseCode" value=(check.expected_code); }
         (field(words.checker, kinds, ""))
         (field(words.path, text("path", check.path), ""))
         (field(words.headers, text("headers", check.headers), words.headers_hint))
+        (field(words.expected_status, status, ""))
         (field(words.mysql_user, text("user", check.user), ""))
         (field(words.mysql_password, password, ""))
         (field(words.mysql_command, text("cmd", check.command), ""))
@@ -163,6 +160,7 @@ pub(super) fn deletion(view: &View, service: &Service) -> Markup {
     let (words, key, count) = (view.words, service.key(), service.len());
     let effect = match count {
         0 => words.delete_empty.to_owned(),
+        _ if service.has_persistent() => words.delete_persistent.to_owned(),
         _ => fill(words.delete_effect, &[&number(count)]),
     };
     let title = html! { (fill(words.delete_service, &[&key.plain_name()])) };

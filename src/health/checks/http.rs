@@ -1,5 +1,5 @@
 //! Checks the health of an instance by sending it an HTTP request (`spec/health.md` 2.5). A healthy instance answers
-//! with status 200.
+//! with the expected status.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -27,12 +27,30 @@ use crate::model::check::Reason;
 const ANSWER_LIMIT: Duration = Duration::from_millis(1_000);
 /// The user agent that Nacos sends with its health checks. Instances may recognize the checks by it.
 const AGENT: HeaderValue = HeaderValue::from_static("VIPServer");
-/// Headers of the HTTP health checks that operators can't set, because the checks need their own values.
-const RESERVED: [HeaderName; 4] = [CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, USER_AGENT];
+/// The headers that announce a body, which a check doesn't have.
+const RESERVED: [HeaderName; 2] = [CONTENT_LENGTH, TRANSFER_ENCODING];
+
+/// Fails with the reason if a check can't follow these settings. A header is named by its number, because any part of
+/// it may be a secret.
+pub(super) fn check_settings(headers: &str, expected_code: i32) -> Result<(), String> {
+    if let Some(index) = parsed(headers).position(|header| header.is_none()) {
+        let rule = "have the form name:value|name:value, and can't be Content-Length or Transfer-Encoding";
+        return Err(format!("header {} of the health check is invalid; headers {rule}", index + 1));
+    }
+    if expected_code != 0 && final_status(expected_code).is_none() {
+        return Err(format!("expectedResponseCode must be from 200 to 599, and not {expected_code}"));
+    }
+    Ok(())
+}
+
+fn final_status(code: i32) -> Option<StatusCode> {
+    let code = u16::try_from(code).ok().filter(|code| (200..600).contains(code))?;
+    StatusCode::from_u16(code).ok()
+}
 
 /// Sends a GET request to the instance at `address`, which is registered as `host` (an IP address or a host name). Only
-/// the response headers are read.
-pub(super) async fn check(address: SocketAddr, host: &str, path: &str, headers: &str) -> Finding {
+/// the response headers are read. An `expected_code` that no answer can have, such as 0, means 200.
+pub(super) async fn check(address: SocketAddr, host: &str, path: &str, headers: &str, expected_code: i32) -> Finding {
     let checked = async {
         let request = request(host, address.port().into(), path, headers)
             .ok_or(Finding::new(CheckResult::Fail, Reason::BadPath))?;
@@ -41,7 +59,11 @@ pub(super) async fn check(address: SocketAddr, host: &str, path: &str, headers: 
         let answer = timeout(ANSWER_LIMIT, ask(stream, request)).await.map_err(|_| CheckResult::Busy)?;
         let answer = answer.map_err(|_| CheckResult::Fail)?;
         let has_location = answer.headers().contains_key(LOCATION);
-        let result = evaluate(answer.status(), has_location, start.elapsed().as_secs_f64() * 1_000.0);
+        let result = if answer.status() == final_status(expected_code).unwrap_or(StatusCode::OK) {
+            CheckResult::Ok(start.elapsed().as_secs_f64() * 1_000.0)
+        } else {
+            failure(answer.status(), has_location)
+        };
         Ok(Finding::new(result, Reason::HttpStatus(answer.status().as_u16())))
     };
     checked.await.unwrap_or_else(|result| result)
@@ -63,26 +85,20 @@ fn request(host: &str, port: i32, path: &str, headers: &str) -> Option<Request<E
     };
     let map = request.headers_mut();
     map.insert(HOST, HeaderValue::from_str(&shown).ok()?);
-    add_headers(map, headers);
     map.insert(USER_AGENT, AGENT);
     map.insert(CONNECTION, HeaderValue::from_static("close"));
+    // These replace the usual ones. Only settings from Nacos or an earlier release can have invalid headers.
+    map.extend(parsed(headers).flatten().collect::<HeaderMap>());
     Some(request)
 }
 
-/// Adds the headers in `pairs` to `map`. The text has the form `name:value|name:value`. Invalid pairs are ignored. If a
-/// name occurs several times, its last value is used.
-fn add_headers(map: &mut HeaderMap, pairs: &str) {
-    for pair in pairs.split('|') {
-        let Some((name, value)) = pair.split_once(':') else { continue };
-        if value.is_empty() || value.contains(':') {
-            continue;
-        }
-        let name = HeaderName::from_bytes(name.trim().as_bytes());
-        let (Ok(name), Ok(value)) = (name, HeaderValue::from_str(value.trim())) else { continue };
-        if !RESERVED.contains(&name) {
-            map.insert(name, value);
-        }
-    }
+/// Reads headers of the form `name:value|name:value`. One that can't be sent is `None`.
+fn parsed(pairs: &str) -> impl Iterator<Item = Option<(HeaderName, HeaderValue)>> {
+    pairs.split('|').filter(|pair| !pair.trim().is_empty()).map(|pair| {
+        let (name, value) = pair.split_once(':')?;
+        let name = HeaderName::from_bytes(name.trim().as_bytes()).ok().filter(|name| !RESERVED.contains(name))?;
+        Some((name, HeaderValue::from_str(value.trim()).ok()?))
+    })
 }
 
 /// Sends the request and returns the response. Only its status and headers can be used, because the connection is
@@ -99,9 +115,9 @@ async fn ask(stream: TcpStream, request: Request<Empty<Bytes>>) -> hyper::Result
     }
 }
 
-fn evaluate(status: StatusCode, has_location: bool, elapsed_ms: f64) -> CheckResult {
+/// Says how serious an unexpected status is.
+fn failure(status: StatusCode, has_location: bool) -> CheckResult {
     match status {
-        StatusCode::OK => CheckResult::Ok(elapsed_ms),
         StatusCode::SERVICE_UNAVAILABLE => CheckResult::Busy,
         StatusCode::MOVED_PERMANENTLY | StatusCode::FOUND | StatusCode::SEE_OTHER | StatusCode::TEMPORARY_REDIRECT
             if has_location =>

@@ -14,7 +14,7 @@ use hashbrown::HashMap;
 use super::params::{CheckParams, CheckType};
 use super::result::{CheckResult, HealthTracker};
 use crate::health::wheel::Wheel;
-use crate::model::check::FailedCheck;
+use crate::model::check::{FailedCheck, Reason};
 use crate::model::command::Command;
 use crate::model::{ClusterSettings, HealthChecker, Instance, InstanceKey};
 use crate::registry::{CheckTimes, Service, Slot};
@@ -33,6 +33,16 @@ pub(crate) struct Job {
     pub kind: CheckType,
     /// Settings of the instance's cluster, or `None` for the default settings.
     pub settings: Option<Arc<ClusterSettings>>,
+}
+
+impl Job {
+    /// Returns the port to which the check connects.
+    pub(super) fn port(&self) -> i32 {
+        match self.settings.as_deref() {
+            Some(settings) if !settings.use_instance_port && self.kind != CheckType::Mysql => settings.check_port,
+            _ => self.slot.port(),
+        }
+    }
 }
 
 /// Identifies a cluster by the memory address of its service and the name of the cluster. [`CheckedCluster`] keeps the
@@ -58,6 +68,10 @@ struct CheckedInstance {
     running: Option<CheckType>,
     /// Whether the last check of this instance was not allowed.
     was_skipped: bool,
+    /// The port of the latest check.
+    port: i32,
+    /// The latest port that has accepted a check. New settings may name one that was never open.
+    open_port: Option<i32>,
 }
 
 /// Plans the health checks of all persistent instances.
@@ -116,8 +130,15 @@ impl Schedule {
         if let Some(cluster) = self.clusters.get_mut(&id) {
             cluster.instances.push(self.last_number);
         }
-        let instance =
-            CheckedInstance { slot, cluster: id, tracker: HealthTracker::default(), running: None, was_skipped: false };
+        let instance = CheckedInstance {
+            port: slot.port(),
+            slot,
+            cluster: id,
+            tracker: HealthTracker::default(),
+            running: None,
+            was_skipped: false,
+            open_port: None,
+        };
         self.instances.insert(self.last_number, instance);
     }
 
@@ -168,6 +189,25 @@ impl Schedule {
         Some(Command::CheckedHealth { key: instance.slot.key(cluster.service.key()), healthy })
     }
 
+    /// Notes what the check with this number has found out about its port. `reason` says why it has failed, if it has.
+    /// Returns a command if the port has closed, or is open again.
+    pub(super) fn note_port(&mut self, number: u64, reason: Option<Reason>) -> Option<Command> {
+        let instance = self.instances.get_mut(&number)?;
+        let is_closed = match reason {
+            None | Some(Reason::HttpStatus(_) | Reason::MysqlError(_) | Reason::MysqlReadOnly) => {
+                instance.open_port = Some(instance.port);
+                false
+            }
+            Some(Reason::Refused) if instance.open_port == Some(instance.port) => true,
+            Some(_) => return None,
+        };
+        if instance.slot.has_closed_port() == is_closed {
+            return None;
+        }
+        let service = &self.clusters.get(&instance.cluster)?.service;
+        Some(Command::CheckedPort(instance.slot.key(service.key()), is_closed))
+    }
+
     /// Keeps for the console why the check with this number has failed, or that it has not.
     pub(super) fn explain(&self, number: u64, failure: Option<FailedCheck>) {
         if let Some(instance) = self.instances.get(&number)
@@ -211,7 +251,9 @@ fn start_checks(
             continue;
         }
         instance.running = Some(kind);
-        jobs.push(Job { number: *number, slot: instance.slot.clone(), kind, settings: settings.cloned() });
+        let job = Job { number: *number, slot: instance.slot.clone(), kind, settings: settings.cloned() };
+        instance.port = job.port();
+        jobs.push(job);
     }
 }
 

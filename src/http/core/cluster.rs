@@ -1,10 +1,8 @@
 //! Handles requests to `/v1/core/cluster`, which show and change the list of members (`spec/operator-api.md` 5.2 to
 //! 5.5).
 
-use tokio::sync::oneshot;
-
-use crate::api::settled::unsettled;
-use crate::api::{SwitchLookup, members};
+use crate::api::members;
+use crate::api::settled::unsettled_after_edits;
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::console::NACOS_VERSION;
@@ -64,7 +62,11 @@ pub(crate) fn health(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `GET settled`: answers like the readiness probe whether the whole cluster is settled.
 pub(in crate::http) fn settled(call: &Call<'_>) -> Result<Step> {
-    Ok(Step::Answer(unsettled(call.app).map_or_else(|| Reply::text("OK"), |reason| Reply::not_ready(&reason))))
+    let app = call.app.clone();
+    Ok(Step::Wait(Box::pin(async move {
+        let reason = unsettled_after_edits(&app).await;
+        Ok(Step::Answer(reason.map_or_else(|| Reply::text("OK"), |reason| Reply::not_ready(&reason))))
+    })))
 }
 
 /// Returns the body of a request, or an error if its content type isn't JSON.
@@ -127,14 +129,8 @@ pub(crate) fn switch_lookup(call: &Call<'_>) -> Result<Step> {
 
 /// Asks the node to read its members from another source, and waits for the result.
 pub(in crate::http) fn switch_to(call: &Call<'_>, to: Lookup) -> impl Future<Output = Result<()>> + use<> {
-    let requests = call.app.switch_lookup.clone();
-    async move {
-        let (outcome, switched) = oneshot::channel();
-        // Sending fails if the task that receives these requests has ended. In that case `outcome` is dropped as well,
-        // so waiting for the result below returns an error.
-        let _ = requests.send(SwitchLookup { to, outcome }).await;
-        switched.await.unwrap_or_else(|_| Err(Error::Unavailable("this node is stopping".into())))
-    }
+    let app = call.app.clone();
+    async move { members::ask_lookup(&app, Some(to)).await }
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ pub(in crate::http) fn of_namespace(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST /v1/cs/history/rollback`: publishes what the entry `nid` has. Nacos has no such route.
 pub(in crate::http) fn roll_back(call: &Call<'_>) -> Result<Step> {
-    let (key, number, condition) = (key(call)?, long(call, "nid")?, condition(call));
+    let (key, number, condition) = (key(call)?, long(call, "nid")?, condition(call)?);
     wait(call, |app, by| async move {
         publish::roll_back(&app, &by, key, number, condition).await.and_then(|()| Step::json("true"))
     })

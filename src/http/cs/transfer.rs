@@ -14,8 +14,8 @@ use crate::api::namespaces;
 use crate::auth::access::Action;
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, Step, missing};
-use crate::http::params;
 use crate::http::reply::Reply;
+use crate::http::{aim, params};
 use crate::model::configuration::{Condition, Key};
 use crate::wire::{configuration, json, wrapped};
 
@@ -72,11 +72,12 @@ pub(in crate::http) fn export_chosen(
 ) -> Result<Step> {
     // An archive has no place for the namespace.
     let query = Query { tenant: Key::namespace_of(&query.tenant)?.to_owned(), ..query };
+    let only = if ids.is_empty() { None } else { aim::of_ids(call)? };
     slowly(call, move |app, admitted| {
         let found = if ids.is_empty() {
             search::search(app, admitted, &query)?
         } else {
-            search::by_ids(app, admitted, Action::Read, ids.into_iter())?.into_values().collect()
+            search::by_ids(app, admitted, Action::Read, only.as_deref(), ids.into_iter())?.into_values().collect()
         };
         let name = jiff::Zoned::now().strftime("nacos_config_export_%Y%m%d%H%M%S.zip").to_string();
         Ok(Step::Answer(Reply::archive(&name, transfer::export(app, &found, is_newer_form)?)))
@@ -86,8 +87,9 @@ pub(in crate::http) fn export_chosen(
 /// Removes the configurations in `ids`, and then sends `answer`.
 pub(in crate::http) fn remove_by_ids(call: &Call<'_>, answer: Reply) -> Result<Step> {
     let (ids, by) = (ids(call)?.ok_or_else(|| missing("ids", "List"))?, publisher(call)?);
+    let only = aim::of_ids(call)?;
     slowly(call, move |app, admitted| {
-        let found = search::by_ids(app, admitted, Action::Write, ids.into_iter())?;
+        let found = search::by_ids(app, admitted, Action::Write, only.as_deref(), ids.into_iter())?;
         let (app, keys) = (app.clone(), found.into_values().map(|(key, _)| key).collect());
         Ok(Step::Wait(Box::pin(async move { publish::remove(&app, &by, keys).await.map(|()| Step::Answer(answer)) })))
     })
@@ -151,8 +153,9 @@ pub(in crate::http) fn clone_in(call: &Call<'_>, form: Form) -> Result<Step> {
         return refuse(form.nothing_chosen);
     }
     let Some(namespace) = target(call, form.target) else { return no_namespace(call, form) };
+    let source = if call.route.is_console_api { call.params.given("namespaceId").map(str::to_owned) } else { None };
     slowly(call, move |app, admitted| {
-        let (app, copies) = (app.clone(), publish::copies(app, admitted, &namespace, &originals)?);
+        let (app, copies) = (app.clone(), publish::copies(app, admitted, source.as_deref(), &namespace, &originals)?);
         let keys: Vec<Key> = copies.iter().map(|copy| copy.key.clone()).collect();
         if keys.is_empty() {
             return refuse(form.no_data);

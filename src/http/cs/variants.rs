@@ -2,8 +2,8 @@
 
 use serde_json::{Map, json};
 
-use super::{CAS_MD5, header, private_json, publish_then, rule, wait};
-use crate::api::configurations::{listen, publish, variants};
+use super::{condition, private_json, publish_then, rule, wait};
+use crate::api::configurations::{listen, variants};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
@@ -41,7 +41,7 @@ pub(in crate::http) fn end(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST /v1/cs/variants/promote`: makes the variant `grayName` the text for all clients.
 pub(in crate::http) fn promote(call: &Call<'_>) -> Result<Step> {
     let (key, name) = (key(call)?, call.present(detail::VARIANT)?.to_owned());
-    let condition = publish::condition_of(header(call, CAS_MD5).or(call.params.given("casMd5")));
+    let condition = condition(call)?;
     wait(call, |app, by| async move {
         variants::promote(&app, &by, key, &name, condition).await.and_then(|()| Step::json("true"))
     })

@@ -57,7 +57,7 @@ fn no_instance(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `PUT instance`.
 pub(in crate::http) fn update(call: &Call<'_>) -> Result<Step> {
-    let step = instance::replace(call)?;
+    let step = instance::update(call)?;
     let (app, key, ephemeral) = (call.app.clone(), call.service()?.key(), instance::is_ephemeral(call));
     Ok(step.map_change(move |result| {
         let is_unknown = result.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::UnknownInstance));

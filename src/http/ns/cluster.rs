@@ -22,7 +22,8 @@ pub(in crate::http) fn update_with_ports(call: &Call<'_>, is_allowed: fn(i32) ->
     let key = ClusterKey { service: named.key(), name: cluster.into() };
     // As in Nacos, a wrong name is reported before unreadable settings.
     let settings = services::check_cluster_key(call.app, &key).and_then(|()| settings(call, port_text, is_allowed))?;
-    call.change(|app, by| async move { services::update_cluster(&app, &by, key, settings).await.map(ok) })
+    let has_metadata = call.params.given("metadata").is_some();
+    call.change(|app, by| async move { services::update_cluster(&app, &by, key, settings, has_metadata).await.map(ok) })
 }
 
 fn settings(call: &Call<'_>, port_text: &str, is_allowed: fn(i32) -> bool) -> Result<ClusterSettings> {

@@ -17,7 +17,8 @@ pub(crate) fn set(call: &Call<'_>) -> Result<Step> {
     let port = call.integer("port")?;
     let cluster = call.params.optional("clusterName", DEFAULT_CLUSTER);
     let key = InstanceKey { service: service.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: false };
-    let request = Request { search: call.search(), ..Request::new(key, call.dialect()) };
+    let search = call.search().for_change(call.named_cluster().is_some());
+    let request = Request { search, ..Request::new(key, call.dialect()) };
     call.change(|app, by| async move { instances::set_health(&app, &by, request, healthy).await.map(ok) })
 }
 

@@ -17,7 +17,7 @@ use hyper::Method;
 use crate::api::accounts::directory::claim::Claim;
 use crate::api::instances::beats::{Heard, Values};
 use crate::api::instances::lists::{self, Slot};
-use crate::api::instances::{self, Dialect, Request, Verb};
+use crate::api::instances::{self, Dialect, Request, Search, Verb};
 use crate::api::services::{self, check_format};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, RequestedService, Step, missing};
@@ -46,7 +46,7 @@ pub(in crate::http) fn addressed(call: &Call<'_>) -> Result<Request> {
     Ok(Request {
         names_kind: call.word("ephemeral").is_some(),
         is_of_library: call.is_from_sdk(),
-        search: call.search(),
+        search: call.search().for_change(call.named_cluster().is_some()),
         ..Request::new(key, call.dialect())
     })
 }
@@ -100,10 +100,10 @@ pub(crate) fn deregister(call: &Call<'_>) -> Result<Step> {
     call.change(|app, by| async move { instances::deregister(&app, &by, request).await.map(ok) })
 }
 
-/// Handles `PUT instance`: replaces an instance (`spec/instance-api.md` 5.3). If the instance doesn't exist, Java
-/// clients from version 1.0.0 on get an error. For all other clients the request creates the instance. Services of
-/// connected clients, and the dialect of Nacos 2, have other rules.
-pub(crate) fn replace(call: &Call<'_>) -> Result<Step> {
+/// Handles `PUT instance`: changes the given properties of an instance (`spec/instance-api.md` 5.3). If the instance
+/// doesn't exist, Java clients from version 1.0.0 on get an error. For all other clients the request creates the
+/// instance. Services of connected clients, and the dialect of Nacos 2, have other rules.
+pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     let request = Request { may_create: !call.agent().is_modern_java(), ..described(call)? };
     call.change(|app, by| async move { instances::update(&app, &by, request, Verb::Put).await.map(ok) })
 }
@@ -206,18 +206,23 @@ pub(crate) fn beat_of<'c>(
     call: &'c Call<'_>,
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Result<Step> {
-    let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service)?;
+    let BeatTarget { full, named, ip, port, cluster, search } = beat_target(call, service)?;
     let answer = |heard: &Heard| Reply::json(answer_beat(call, heard.interval_ms, heard.wants_values));
     let values = full.as_ref().and_then(values_of);
-    match (beat_known(call, &named, (&cluster, &ip, port), values, answer)?, &full) {
-        (Some(step), _) => Ok(step),
-        (None, Some(beat)) => register_by_beat(call, &named, &cluster, beat),
-        (None, None) => {
-            call.app.traffic.note_unknown_beat();
-            let light_enabled = (call.route.is_wrapped || call.is_like_2()).then_some(call.switches.light_beat_enabled);
-            Step::json(beats::unknown_answer(usual_interval_ms(call), light_enabled))
-        }
+    if let Some(step) = beat_known(call, &named, (&cluster, &ip, port), search, values, answer)? {
+        return Ok(step);
     }
+    let ephemeral = full.as_ref().is_none_or(|beat| beat.ephemeral);
+    let key = InstanceKey { service: named.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral };
+    if search == Search::Unnamed && instances::beats::is_of_persistent(call.app, call.admitted()?, key.clone())? {
+        return Step::json(answer_beat(call, None, false));
+    }
+    if let Some(beat) = &full {
+        return register_by_beat(call, key, beat);
+    }
+    call.app.traffic.note_unknown_beat();
+    let light_enabled = (call.route.is_wrapped || call.is_like_2()).then_some(call.switches.light_beat_enabled);
+    Step::json(beats::unknown_answer(usual_interval_ms(call), light_enabled))
 }
 
 /// Records a heartbeat of the instance with this cluster, IP address and port. `answer` builds the answer to the
@@ -226,11 +231,12 @@ pub(in crate::http) fn beat_known(
     call: &Call<'_>,
     named: &RequestedService<'_>,
     place: (&str, &str, i32),
+    search: Search,
     values: Option<Values<'_>>,
     answer: impl FnOnce(&Heard) -> Reply,
 ) -> Result<Option<Step>> {
     let service = (named.namespace, &*named.name);
-    let heard = instances::beats::beat(call.app, call.admitted()?, service, place, call.search(), values);
+    let heard = instances::beats::beat(call.app, call.admitted()?, service, place, search, values);
     let Some(heard) = heard else { return Ok(None) };
     let answer = Step::Answer(answer(&heard));
     let commands = heard.commands;
@@ -252,6 +258,7 @@ struct BeatTarget<'c> {
     ip: Cow<'c, str>,
     port: i32,
     cluster: Cow<'c, str>,
+    search: Search,
 }
 
 /// Reads from a request which instance a heartbeat is for. A full heartbeat contains the instance as JSON in the
@@ -263,13 +270,14 @@ fn beat_target<'c>(
     let full = call.params.given("beat").map(beats::parse).transpose()?.flatten();
     let port = call.integer_or("port", 0)?;
     let named = service(call)?;
-    let parameter_cluster = || Cow::Borrowed(call.params.optional("clusterName", DEFAULT_CLUSTER));
+    let parameter_cluster = || call.params.given("clusterName").map(Cow::Borrowed);
     let (ip, port, cluster) = match &full {
         Some(beat) if beat.cluster.trim().is_empty() => (beat.ip.clone(), beat.port, parameter_cluster()),
-        Some(beat) => (beat.ip.clone(), beat.port, beat.cluster.clone()),
+        Some(beat) => (beat.ip.clone(), beat.port, Some(beat.cluster.clone())),
         None => (Cow::Borrowed(call.params.optional("ip", "")), port, parameter_cluster()),
     };
-    Ok(BeatTarget { full, named, ip, port, cluster })
+    let search = call.search().for_change(cluster.is_some());
+    Ok(BeatTarget { full, named, ip, port, cluster: cluster.unwrap_or(Cow::Borrowed(DEFAULT_CLUSTER)), search })
 }
 
 /// Records a heartbeat that this node forwards, see [`instances::beats::hear`].
@@ -277,21 +285,21 @@ pub(in crate::http) fn hear<'c>(
     call: &'c Call<'_>,
     service: impl FnOnce(&'c Call<'_>) -> Result<RequestedService<'c>>,
 ) -> Option<InstanceKey> {
-    let BeatTarget { full, named, ip, port, cluster } = beat_target(call, service).ok()?;
+    let BeatTarget { full, named, ip, port, cluster, search } = beat_target(call, service).ok()?;
     let admitted = call.admitted().ok()?;
     let values = full.as_ref().and_then(values_of);
     let service = (named.namespace, &*named.name);
-    instances::beats::hear(call.app, admitted, service, (&cluster, &ip, port), call.search(), values)
+    instances::beats::hear(call.app, admitted, service, (&cluster, &ip, port), search, values)
 }
 
 /// Lets a refused request pause a timeout if it is a heartbeat, see [`instances::beats::pause`].
 pub(in crate::http) fn pause(call: &Call<'_>, claim: Claim<'_>) -> Option<instances::beats::Pause> {
     if call.is_beat()
         && let Executor::Owner(service) | Executor::OwnerIfEphemeral(service) = call.route.executor
-        && let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service)
+        && let Ok(BeatTarget { named, ip, port, cluster, search, .. }) = beat_target(call, service)
         && let Some(service) = claim.on(call.app, named.key())
     {
-        return instances::beats::pause(call.app, &service, (&cluster, &ip, port), call.search());
+        return instances::beats::pause(call.app, &service, (&cluster, &ip, port), search);
     }
     None
 }
@@ -301,10 +309,10 @@ pub(in crate::http) fn note_refusal(call: &Call<'_>, conn: &Conn, refusal: &Repl
     if let Some(reason) = refusal.rejection()
         && (call.is_beat() || *call.method == Method::POST)
         && let Executor::Owner(service) | Executor::OwnerIfEphemeral(service) = call.route.executor
-        && let Ok(BeatTarget { named, ip, port, cluster, .. }) = beat_target(call, service)
+        && let Ok(BeatTarget { named, ip, port, cluster, search, .. }) = beat_target(call, service)
     {
         let key = InstanceKey { service: named.key(), cluster: cluster.into(), ip: ip.into(), port, ephemeral: true };
-        instances::rejected::note(call.app, conn, key, call.search(), reason);
+        instances::rejected::note(call.app, conn, key, search, reason);
     }
 }
 
@@ -323,18 +331,11 @@ fn answer_beat(call: &Call<'_>, own_interval_ms: Option<u64>, wants_values: bool
 }
 
 /// Registers an unknown instance. Its client has sent the heartbeat `beat`, which contains all data of the instance.
-fn register_by_beat(call: &Call<'_>, named: &RequestedService<'_>, cluster: &str, beat: &Beat<'_>) -> Result<Step> {
+fn register_by_beat(call: &Call<'_>, key: InstanceKey, beat: &Beat<'_>) -> Result<Step> {
     let described = Instance { metadata: beat.metadata.clone(), ..Instance::default() };
     let answer = answer_beat(call, described.beat_interval_ms(), false);
     let fields =
         Patch { weight: Some(bounded_weight(beat.weight)), metadata: Some(described.metadata), ..Patch::default() };
-    let key = InstanceKey {
-        service: named.key(),
-        cluster: cluster.into(),
-        ip: beat.ip.as_ref().into(),
-        port: beat.port,
-        ephemeral: beat.ephemeral,
-    };
     let request = Request::new(key, call.dialect()).naming(fields).of_library();
     call.change(
         |app, by| async move { instances::register(&app, &by, request).await.and_then(|()| Step::json(answer)) },

@@ -8,7 +8,7 @@ pub(crate) use list::{list, names, subscribers};
 pub(crate) use status::{checksum, status};
 
 use super::argument;
-use crate::api::services;
+use crate::api::services::{self, NamedSettings};
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::change::ok;
@@ -19,23 +19,23 @@ use crate::wire::{metadata, number, selector, service as shape};
 /// Handles `POST service`: creates a service. It is an error if the service exists already.
 pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     let key = argument::service(call)?.key();
-    let settings = settings_of(call, threshold(call)?);
+    let settings = settings_of(call, threshold(call)?).map(|named| named.over(&ServiceSettings::default()));
     // As in Nacos, a wrong name is reported before unreadable settings.
     let settings = settings.or_else(|unreadable| services::require_new(call.app, &key).and(Err(unreadable)))?;
     call.change(|app, by| async move { services::create(&app, &by, key, settings).await.map(ok) })
 }
 
-/// Handles `DELETE service`: removes a service with its clusters and instances.
+/// Handles `DELETE service`: removes a service with its clusters and ephemeral instances.
 pub(crate) fn delete(call: &Call<'_>) -> Result<Step> {
     let key = argument::service(call)?.key();
     call.change(|app, by| async move { services::delete(&app, &by, key).await.map(ok) })
 }
 
-/// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. The request must
-/// contain the threshold. If it contains no metadata or no selector, the old ones are deleted.
+/// Handles `PUT service`: replaces the protect threshold of a service, and its metadata and selector if the request has
+/// them.
 pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     let key = call.service_unchecked()?.key();
-    let settings = settings_of(call, lenient_threshold(call.params.required("protectThreshold")?)?);
+    let settings = settings_of(call, Some(lenient_threshold(call.params.required("protectThreshold")?)?));
     let settings = settings.or_else(|unreadable| services::require_known(call.app, &key).and(Err(unreadable)))?;
     call.change(|app, by| async move { services::update(&app, &by, key, settings).await.map(ok) })
 }
@@ -54,14 +54,11 @@ pub(in crate::http) fn not_found(named: &RequestedService<'_>) -> Error {
     Refusal::NoServiceToRead.about(&named.name)
 }
 
-/// Reads the protect threshold of a new service. Clients also get the unhealthy instances if the share of healthy ones
-/// is not above this value. It is 0 if the parameter is missing.
-fn threshold(call: &Call<'_>) -> Result<f32> {
-    let Some(text) = call.params.given("protectThreshold") else {
-        return Ok(0.0);
-    };
+/// Reads the protect threshold. Clients also get the unhealthy instances if the share of healthy ones is not above it.
+fn threshold(call: &Call<'_>) -> Result<Option<f32>> {
+    let Some(text) = call.params.given("protectThreshold") else { return Ok(None) };
     let wrong = || Error::Refused(format!("Failed to convert value of type 'String' to 'float': \"{text}\""));
-    number::float(text).filter(|value| value.is_finite()).ok_or_else(wrong)
+    number::float(text).filter(|value| value.is_finite()).ok_or_else(wrong).map(Some)
 }
 
 /// Parses the new protect threshold of an existing service. As in Nacos, a text that is not a number counts as 0.
@@ -78,23 +75,20 @@ fn lenient_threshold(text: &str) -> Result<f32> {
     }
 }
 
-/// Reads the settings of a service. What the request doesn't contain gets its default value.
-pub(in crate::http) fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
+/// Reads the settings of a service that the request names.
+pub(in crate::http) fn settings(call: &Call<'_>) -> Result<NamedSettings> {
     settings_of(call, threshold(call)?)
 }
 
-/// Returns the settings of a service: `protect_threshold`, and the metadata and the selector from the request. If the
-/// share of healthy instances is not above the threshold, clients also get the unhealthy ones.
-fn settings_of(call: &Call<'_>, protect_threshold: f32) -> Result<ServiceSettings> {
-    let metadata = metadata::parse(call.params.optional("metadata", ""))?.unwrap_or_default();
-    Ok(ServiceSettings { protect_threshold, metadata, selector: selector_of(call)? })
+/// Returns `protect_threshold` with the metadata and the selector from the request.
+fn settings_of(call: &Call<'_>, protect_threshold: Option<f32>) -> Result<NamedSettings> {
+    let metadata = call.params.given("metadata").map(metadata::parse).transpose()?.map(Option::unwrap_or_default);
+    let selector = call.params.given("selector").map(selector_of).transpose()?;
+    Ok(NamedSettings { protect_threshold, metadata, selector })
 }
 
 /// Reads the parameter `selector`. As in Nacos, its text is URL-decoded a second time.
-fn selector_of(call: &Call<'_>) -> Result<Selector> {
-    let Some(text) = call.params.given("selector") else {
-        return Ok(Selector::None);
-    };
+fn selector_of(text: &str) -> Result<Selector> {
     let decoded = unescape(text.as_bytes(), true).and_then(|bytes| String::from_utf8(bytes).ok());
     selector::parse(&decoded.ok_or_else(|| Error::Input("the selector is not URL-encoded UTF-8".into()))?)
 }

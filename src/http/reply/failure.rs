@@ -35,6 +35,8 @@ pub(crate) enum Failure {
     UnknownService,
     /// The request removes a service that still has instances.
     ServiceInUse,
+    /// Like `UnknownService`, in the console API.
+    MissingService,
     /// The request sets the health of an instance, but this isn't possible, for example because a health check decides
     /// it.
     HealthNotSet,
@@ -80,6 +82,7 @@ impl Failure {
             Failure::UnknownInstance => (StatusCode::BAD_REQUEST, 21_004, "instance error"),
             Failure::ServiceExists => (StatusCode::BAD_REQUEST, 21_007, "service already exist"),
             Failure::UnknownService => (StatusCode::BAD_REQUEST, 21_008, "service not exist"),
+            Failure::MissingService => (StatusCode::NOT_FOUND, 21_008, "service not exist"),
             Failure::ServiceInUse => (StatusCode::BAD_REQUEST, 21_009, "service delete failure"),
             Failure::HealthNotSet => (StatusCode::BAD_REQUEST, 30_000, "server error"),
             Failure::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, 30_000, "server error"),

@@ -7,7 +7,7 @@ use hyper::Method;
 
 use super::Route;
 use crate::http::call::Handler;
-use crate::http::v2::{member, namespace};
+use crate::http::v2::{member, namespace, service};
 use crate::http::v3::configurations::{self, variants};
 use crate::http::v3::{naming, server, transfer};
 
@@ -54,6 +54,8 @@ fn own_handler(method: &Method, path: &str) -> Option<Handler> {
         ("GET", "/cs/config") => configurations::show_or_null,
         ("POST", "/cs/config/clone") => transfer::clone_to_target,
         ("GET", "/cs/config/beta") => variants::show_beta_or_null,
+        ("GET", "/ns/service") => |call| naming::of_known_service(call, naming::service),
+        ("PUT", "/ns/service") => |call| naming::of_known_service(call, service::update),
         ("DELETE", "/ns/instance") => naming::remove_persistent,
         ("GET", "/ns/instance/list") => naming::page_of_instances,
         _ => return None,

@@ -13,10 +13,10 @@ pub(super) fn naming() -> Vec<Route> {
     vec![
         post("/v1/ns/instance", instance::register, WRITE).for_clients().by_owner_if_ephemeral(find_service),
         delete("/v1/ns/instance", instance::deregister, WRITE).for_clients().by_owner_if_ephemeral(find_service),
-        put("/v1/ns/instance", instance::replace, WRITE)
+        put("/v1/ns/instance", instance::update, WRITE)
             .or_like_2(like_2::instance::update)
             .for_clients()
-            .by_owner_if_ephemeral(find_service),
+            .by_owner(find_service),
         patch("/v1/ns/instance", instance::patch, WRITE)
             .or_like_2(like_2::instance::patch)
             .for_clients()

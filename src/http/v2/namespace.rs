@@ -88,9 +88,9 @@ pub(in crate::http) fn create(call: &Call<'_>, api: Api) -> Result<Step> {
     }
 }
 
-/// Like [`create`], for the console API.
+/// Like [`create`], for the console API. Tools that try several APIs name the ID as the others do.
 pub(in crate::http) fn create_with_custom_id(call: &Call<'_>) -> Result<Step> {
-    create_as(call, call.params.given(CUSTOM_ID), Reply::namespace_exists)
+    create_as(call, call.params.given(CUSTOM_ID).or(call.params.given(ID)), Reply::namespace_exists)
 }
 
 fn create_as(call: &Call<'_>, wanted: Option<&str>, refuse_taken: fn(&str) -> Reply) -> Result<Step> {

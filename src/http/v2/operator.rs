@@ -4,7 +4,7 @@ use super::clients::{api_of, with_clients};
 use super::instance::flag;
 use super::{answer, confirm};
 use crate::api::clients::{self, Wanted, Which};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::ns::operator;
 use crate::http::reply::Reply;
@@ -16,15 +16,12 @@ use crate::wire::{json, switches};
 /// Handles `GET switches`: answers with all switches.
 pub(in crate::http) fn switches(call: &Call<'_>) -> Result<Step> {
     let print = if call.route.path.starts_with("/v3/") { switches::json_for_3 } else { switches::json };
-    answer(&print(call.switches))
+    answer(&print(&call.app.switches()))
 }
 
-/// Handles `PUT switches`: changes a switch. Unlike in Nacos, a request that would change nothing is an error.
+/// Handles `PUT switches`: changes a switch.
 pub(in crate::http) fn change_switch(call: &Call<'_>) -> Result<Step> {
-    confirm(call, &["entry", "value"], |call| {
-        let unknown = || Error::Input(format!("no switch '{}' can be changed", call.params.optional("entry", "")));
-        operator::switches::write(call)?.ok_or_else(unknown)
-    })
+    confirm(call, &["entry", "value"], operator::switches::change)
 }
 
 /// Handles `GET metrics`: answers with the status of this node. With `onlyStatus=false` it adds the numbers of

@@ -1,7 +1,7 @@
 //! Handles requests to `/v2/ns/service`.
 
 use super::{answer, confirm, handle};
-use crate::api::services::{self, Service, ServiceView};
+use crate::api::services::{self, NamedSettings, Service, ServiceView};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::change::ok;
@@ -14,7 +14,7 @@ use crate::wire::v2::{self as shape, Api, ServiceJson};
 const USUAL_PAGE: i32 = 20;
 
 /// Reads the settings of a service. The code for wrong metadata is that of instances, so it is not used here.
-fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
+fn settings(call: &Call<'_>) -> Result<NamedSettings> {
     service::settings(call).map_err(|error| Error::Input(format!("the settings are invalid: {error}")))
 }
 
@@ -22,7 +22,7 @@ fn settings(call: &Call<'_>) -> Result<ServiceSettings> {
 /// has no effect, because a service can have ephemeral and persistent instances at the same time.
 pub(crate) fn create(call: &Call<'_>) -> Result<Step> {
     confirm(call, &["serviceName"], |call| {
-        let (key, settings) = (call.service_unchecked()?.key(), settings(call)?);
+        let (key, settings) = (call.service_unchecked()?.key(), settings(call)?.over(&ServiceSettings::default()));
         call.change(|app, by| async move { services::create(&app, &by, key, settings).await.map(ok) })
     })
 }
@@ -35,8 +35,7 @@ pub(crate) fn delete(call: &Call<'_>) -> Result<Step> {
     })
 }
 
-/// Handles `PUT service`: replaces the protect threshold, the metadata and the selector of a service. What the request
-/// doesn't contain gets its default value.
+/// Handles `PUT service`: replaces those of the protect threshold, the metadata and the selector that the request has.
 pub(crate) fn update(call: &Call<'_>) -> Result<Step> {
     confirm(call, &["serviceName"], |call| {
         let (key, settings) = (call.service()?.key(), settings(call)?);

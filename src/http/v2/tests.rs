@@ -44,7 +44,7 @@ async fn a_service_is_created_changed_listed_and_removed() {
         "metadata": {"a": "1"}, "protectThreshold": 0.5, "selector": {"type": "none", "contextType": "NONE"}, "ephemeral": false});
     assert_eq!(client.ask(&format!("GET service?{service}")).await, success(detail.clone()));
     assert_eq!(client.ask(&format!("PUT service?{service}&metadata=b=2")).await, success("ok"));
-    (detail["metadata"], detail["protectThreshold"]) = (json!({"b": "2"}), json!(0.0));
+    detail["metadata"] = json!({"b": "2"});
     assert_eq!(client.ask(&format!("GET service?{service}")).await, success(detail));
 
     assert_eq!(client.ask("POST service?serviceName=stock&groupName=shop").await, success("ok"));

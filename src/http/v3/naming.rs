@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::api::instances::{self, Dialect, lists};
 use crate::api::survey::Question;
 use crate::error::{Error, Result};
-use crate::http::call::{Call, Step};
+use crate::http::call::{Call, Handler, Step};
 use crate::http::ns::{catalog, cluster, instance, service};
 use crate::http::paging::{ListPage, indexes};
 use crate::http::reply::{Failure, Reply};
@@ -28,6 +28,16 @@ fn success(data: &impl Serialize) -> Reply {
 /// Handles `GET service`: answers with the settings of a service and of its clusters.
 pub(in crate::http) fn service(call: &Call<'_>) -> Result<Step> {
     handle(call, &["serviceName"], |call| v2::service::show(call, Api::V3))
+}
+
+/// Answers by `handler`, unless the service doesn't exist. Only the console API has the status 404 for that.
+pub(in crate::http) fn of_known_service(call: &Call<'_>, handler: Handler) -> Result<Step> {
+    match call.service() {
+        Ok(named) if call.find(&named)?.is_none() => {
+            Ok(Step::Answer(Reply::failure(Failure::MissingService, service::not_found(&named).message())))
+        }
+        Ok(_) | Err(_) => handler(call),
+    }
 }
 
 /// Handles `GET service/list`: answers with one page of the services of a namespace. The page has the numbers of their
@@ -104,6 +114,7 @@ pub(in crate::http) fn remove_persistent(call: &Call<'_>) -> Result<Step> {
         }
         let mut request = instance::addressed(call)?;
         request.key.ephemeral = false;
+        request.names_kind = true;
         call.change(|app, by| async move {
             instances::deregister(&app, &by, request).await.map(|()| Step::Answer(Reply::ok()))
         })

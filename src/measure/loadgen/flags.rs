@@ -5,14 +5,14 @@ use std::path::PathBuf;
 /// The server that `nacre load` or `nacre drill` tests, and the user name and password for its login.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct TargetFlags {
-    /// URL of the server, such as http://127.0.0.1:8848
+    /// URL of the server [env: NACRE_SERVER] [default: http://127.0.0.1:8848]
     ///
     /// Add the context path if it is not /nacos. With https://, the variable SSL_CERT_FILE can name the certificates to
     /// trust.
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", default_value = "", hide_default_value = true)]
     pub server: String,
     /// User to log in as
-    #[arg(long, value_name = "NAME", requires = "password", help_heading = "Server")]
+    #[arg(long, value_name = "NAME", env = "NACRE_USERNAME", requires = "password", help_heading = "Server")]
     pub username: Option<String>,
     /// Password of the user
     ///

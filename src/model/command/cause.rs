@@ -30,7 +30,7 @@ impl From<&Command> for Cause {
             Command::TurnHealthy(_) => Cause::Beat,
             Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => Cause::Silence,
             Command::Bury(..) => Cause::Death,
-            Command::CheckedHealth { .. } => Cause::Check,
+            Command::CheckedHealth { .. } | Command::CheckedPort(..) => Cause::Check,
             Command::SetHealth(..) => Cause::HealthRequest,
             Command::CleanService(_) => Cause::Empty,
             Command::Merge(_)

@@ -66,3 +66,14 @@ pub enum Condition {
     /// It publishes nothing at all.
     Abort,
 }
+
+impl Condition {
+    /// Whether this has the MD5 of a text that its sender has read. Dubbo and the console create a key with a placeholder,
+    /// such as `0`, 32 zeros or the MD5 of the empty text.
+    pub(crate) fn expects_text(&self) -> bool {
+        let Self::Md5(md5) = self else { return false };
+        let is_placeholder =
+            || md5.bytes().all(|digit| digit == b'0') || super::Text::of(b"").md5.is(&md5.to_ascii_lowercase());
+        md5.len() == 32 && md5.bytes().all(|digit| digit.is_ascii_hexdigit()) && !is_placeholder()
+    }
+}

@@ -49,9 +49,7 @@ fn monitor(app: &App, metrics: &NodeMetrics, listeners: &Census, page: &mut Page
         ("maxPushCost", max_cost_ms),
         ("avgPushCost", avg_cost_ms),
         ("totalPush", pushes.total as f64),
-        // Like Nacos, count every push (a message about a changed service) as failed until it is acknowledged
-        // (`spec/push.md` 5).
-        ("failedPush", (pushes.given_up + pushes.awaited) as f64),
+        ("failedPush", pushes.given_up as f64),
         ("pushPendingTaskCount", app.push.pending_count() as f64),
         ("leaderStatus", leader_status(app)),
     ];

@@ -19,8 +19,8 @@ impl Service {
         *self.lists.write() = Lists::default();
     }
 
-    /// Drops the kept lists, because an instance has begun or ceased to be presumed dead.
-    pub(crate) fn note_presumption(&self) {
+    /// Drops the kept lists, because they depend on a flag of a slot that has changed.
+    pub(crate) fn drop_lists(&self) {
         let _locked = self.state.write();
         self.changed();
     }

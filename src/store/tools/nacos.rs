@@ -178,8 +178,10 @@ fn service_settings(record: &ServiceRecord<'_>) -> Result<ServiceSettings, Strin
 fn cluster_settings(record: &ClusterRecord<'_>) -> Result<ClusterSettings, String> {
     let default = ClusterSettings::default();
     let checker = record.health_checker.map(RawValue::get).filter(|text| *text != "null");
+    // Nacos checks nothing with a type that it doesn't know.
+    let parse = |text| checker::parse_known(text).map(|known| known.unwrap_or(crate::model::HealthChecker::None));
     Ok(ClusterSettings {
-        checker: checker.map_or(Ok(default.checker), checker::parse).map_err(message)?,
+        checker: checker.map_or(Ok(default.checker), parse).map_err(message)?,
         check_port: record.check_port.unwrap_or(default.check_port),
         use_instance_port: record.use_instance_port.unwrap_or(default.use_instance_port),
         metadata: metadata_of(record.metadata)?.unwrap_or_default(),

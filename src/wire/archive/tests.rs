@@ -47,7 +47,7 @@ fn both_forms_come_back_also_after_a_visit_to_windows_or_macos() {
         let archive = sorted(&export(is_newer));
         let first = &archive.configurations[0];
         assert_eq!((&*first.data_id, &*first.text, archive.configurations.len()), ("größe.yml", TEXT, 2));
-        assert_eq!(first.kind, if is_newer { Kind::Json } else { Kind::Yaml });
+        assert_eq!(first.kind, if is_newer { Some(Kind::Json) } else { None });
         assert_eq!((&*first.details[0].1, first.details.len()), ("shop", 1 + usize::from(is_newer)));
         for rename in [on_macos, on_windows] {
             assert_eq!(sorted(&repack(&export(is_newer), rename)), archive);
@@ -72,7 +72,7 @@ fn what_is_no_configuration_is_named() {
     let manifest = b"metadata:\n- {dataId: a, group: G, desc: null}\n- {dataId: gone, group: G}\n";
     let archive = read(&zip_of(&[("G/a", b"1"), ("G/new", b"2"), (MANIFEST, manifest)]), 9).unwrap();
     assert_eq!(archive.unrecognized, ["Item not found in file: G/gone", "Item not found in metadata: G/new"]);
-    assert!(archive.configurations[0].details.is_empty());
+    assert_eq!(archive.configurations[0].details, [(detail::DESCRIPTION, String::new())]);
     assert_eq!(read(&zip_of(&[("G/a", b"1"), ("readme", b"2")]), 9).unwrap().unrecognized, ["readme"]);
 }
 

@@ -34,6 +34,7 @@ static TEXTS: Schema = Schema {
         "group_id",
         "tenant_id",
         "content",
+        "gmt_modified",
         "type",
         "app_name",
         "c_desc",
@@ -204,6 +205,13 @@ impl Table {
         !self.rows.is_empty() || self.mark.is_some()
     }
 
+    /// Whether `CREATE TABLE` has listed a kept column, or a row has a value in it.
+    fn has_column(&self, column: &str) -> bool {
+        let Some(place) = self.schema.place(column) else { return false };
+        let has_value = |row: &Row| row.values.get(place).is_some_and(|value| *value != Value::Null);
+        self.layout.iter().flatten().any(|listed| *listed == Some(place)) || self.rows.values().any(has_value)
+    }
+
     pub(super) fn clear(&mut self) {
         (self.rows, self.index, self.mark) = Default::default();
     }
@@ -277,7 +285,8 @@ impl Tables {
             return Err(fault(row.line, "two databases of the dump have configurations; dump only one of them"));
         }
 
-        let mut dump = Dump { texts: texts(&mut database)?, ..Dump::default() };
+        let has_encrypted_keys = database.get(TEXTS.name).is_some_and(|table| table.has_column("encrypted_data_key"));
+        let mut dump = Dump { texts: texts(&mut database)?, has_encrypted_keys, ..Dump::default() };
         for row in take_rows(&mut database, &NAMESPACES)? {
             let [id, name, description] = ["tenant_id", "tenant_name", "tenant_desc"].map(|c| NAMESPACES.text(&row, c));
             dump.namespaces.push(DumpedNamespace { id: id?, name: name?, description: description? });
@@ -325,7 +334,8 @@ fn texts(database: &mut Database) -> Result<Vec<Dumped>> {
         }
         details.retain(|(_, value)| !value.is_empty());
         let [namespace, group, data_id] = key;
-        texts.push(Dumped { line: row.line, namespace, group, data_id, text, kind, details });
+        let modified = TEXTS.text(&row, "gmt_modified").ok().filter(|date| !date.is_empty());
+        texts.push(Dumped { line: row.line, namespace, group, data_id, text, kind, modified, details });
     }
     Ok(texts)
 }

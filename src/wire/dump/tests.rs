@@ -129,7 +129,9 @@ fn all_tables_of_nacos_are_read_without_their_definitions() {
     let details = [("config_tags", "t,u"), ("appName", "shop"), ("desc", "about")];
     let expected = Dump {
         gap: None,
+        has_encrypted_keys: false,
         texts: vec![Dumped {
+            modified: None,
             line: 7,
             namespace: "dev".into(),
             group: "G".into(),

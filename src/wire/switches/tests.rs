@@ -57,10 +57,12 @@ fn every_entry_is_known_and_sets_its_switch() {
 }
 
 #[test]
-fn what_changes_nothing() {
-    for (entry, value) in [("nosuch", "1"), ("enableStandalone", "false"), ("limitedUrlMap", ""), ("", "")] {
+fn an_unknown_or_fixed_switch_is_refused() {
+    for (entry, value) in [("nosuch", "1"), ("enableStandalone", "false"), ("", "")] {
         assert_eq!(parse(entry, value), Ok(None), "{entry}={value}");
+        assert!(matches!(with_one(&Switches::default(), entry, value), Err(Error::Input(_))), "{entry}={value}");
     }
+    assert_eq!(parse("limitedUrlMap", ""), Ok(Some(Switch::LimitedUrlMap(BTreeMap::new()))));
 }
 
 #[test]

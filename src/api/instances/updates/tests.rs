@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::commit::direct;
+use crate::model::Metadata;
 use crate::model::fact::Stamp;
 use crate::model::lifetime::{ConnectedClient, Lifetime};
 
@@ -18,19 +19,19 @@ const COLUMNS: [(Dialect, Option<Verb>); 5] = [
 const WEIGHT_5: &str = "
     nothing                    | 5 on -  | refused | refused | refused | 5 on -
     nothing, neighbour         | refused | refused | refused | refused | 5 on -
-    beats                      | 5 on -  | 5 off a | 5 off a | 5 off a | 5 on -
-    beats, neighbour           | 5 on -  | 5 off a | 5 off a | 5 off a | 5 on -
+    beats                      | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -
+    beats, neighbour           | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -
     connected                  | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -
     persistent                 | 5 off a | 5 off a | 5 off a | 5 off a | 3 off a, 5 on -
-    persistent, named          | 5 on -  | 5 off a | 5 off a | 5 off a | 5 on -
+    persistent, named          | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -
     persistent, named, neighbour | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -
     detached, named            | 5 off a | 5 off a | 5 off a | 5 off a | 5 on -";
 
 const KEY_B: &str = "
-    beats                      | 1 on b   | 3 off b  | 3 off ab | 3 off ab | 1 on b
+    beats                      | 3 off b  | 3 off b  | 3 off ab | 3 off ab | 1 on b
     connected                  | 3 off ab | 3 off ab | 3 off ab | 3 off ab | 1 on b
     persistent                 | 3 off ab | 3 off b  | 3 off ab | 3 off ab | 3 off a, 1 on b
-    persistent, named          | 1 on b   | 3 off b  | 3 off ab | 3 off ab | 1 on b
+    persistent, named          | 3 off b  | 3 off b  | 3 off ab | 3 off ab | 1 on b
     persistent, named, neighbour | 3 off ab | 3 off b | 3 off ab | 3 off ab | 1 on b
     detached, named            | 3 off ab | 3 off ab | 3 off ab | 3 off ab | 1 on b";
 

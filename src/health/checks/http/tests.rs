@@ -86,8 +86,7 @@ async fn a_refused_connection_and_paths_that_lead_nowhere() {
 #[tokio::test]
 async fn the_request_that_the_instance_receives() {
     let (port, mut requests) = scripted("HTTP/1.1 200 OK\r\n\r\n").await;
-    let headers =
-        "x-a: b |x-b:1|broken|x-c:1:2|:v|x-d:|x-b : 2|x e:1|content-length:7|connection:upgrade|user-agent:me";
+    let headers = "x-a: b |x-b:1|broken|x-c:1:2|:v|x-d:|x-b : 2|x e:1|content-length:7|user-agent:me";
     for (path, target) in [
         ("", "/"),
         ("/", "/"),
@@ -104,10 +103,15 @@ async fn the_request_that_the_instance_receives() {
         assert_eq!(lines.remove(0), format!("get {target} http/1.1"));
         lines.sort_unstable();
         let host = format!("host: 127.0.0.1:{port}");
-        assert_eq!(lines, ["connection: close", &host, "user-agent: vipserver", "x-a: b", "x-b: 2"], "{path}");
+        assert_eq!(
+            lines,
+            ["connection: close", &host, "user-agent: me", "x-a: b", "x-b: 1", "x-b: 2", "x-c: 1:2", "x-d:"],
+            "{path}"
+        );
     }
     let _ = check("127.0.0.1", port, "/", "Host: other").await;
-    assert!(requests.recv().await.unwrap().to_lowercase().contains("host: other\r\n"));
+    let request = requests.recv().await.unwrap().to_lowercase();
+    assert!(request.contains("host: other\r\n") && request.contains("user-agent: vipserver\r\n"), "{request}");
 }
 
 #[test]
