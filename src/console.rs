@@ -43,7 +43,6 @@ mod view;
 mod widgets;
 mod words;
 
-pub(crate) use self::quoting::in_shell;
 use std::collections::HashSet;
 
 use maud::{DOCTYPE, Markup, html};

@@ -101,6 +101,11 @@ pub(crate) fn one_line(text: &str) -> String {
     line
 }
 
+/// Returns `text` in single quotes, which a shell reads as one argument without interpreting any character.
+pub(crate) fn in_shell(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -17,8 +17,8 @@ use tokio::time::timeout;
 use super::admit::callers;
 use super::{Admitted, App, accounts};
 use crate::error::{Error, Result};
-use crate::health::checks;
 use crate::model::address::{bare, ip_of};
+use crate::model::check::http;
 use crate::model::command::Command;
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, InstanceKey};
 use crate::net::proxy::Caller;
@@ -43,7 +43,7 @@ pub(super) async fn admit_settings(
 ) -> Result<ClusterSettings> {
     let (before, instances) = stored(app, key);
     let settings = sent.completed(&before, &instances).map_err(Error::Input)?;
-    checks::check_settings(&settings.checker).map_err(Error::Input)?;
+    http::check_settings(&settings.checker).map_err(Error::Input)?;
     let port = |one: &ClusterSettings| if one.use_instance_port { None } else { Some(one.check_port) };
     let is_same = settings.checker == before.checker && port(&settings) == port(&before);
     if !is_same && settings.checker != HealthChecker::None {

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use serde::Serialize;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use crate::error::{Error, Result, one_line, steers};
+use crate::error::{Error, Result, in_shell, one_line, steers};
 
 const WIDTH: usize = 100;
 /// The space between two columns.
@@ -53,7 +53,7 @@ pub(super) fn escaped_json(json: &str) -> String {
 /// Returns a name as one argument of a command that the user may paste into a shell.
 pub(super) fn argument(name: &str) -> String {
     let is_plain = name.chars().all(|c| c.is_alphanumeric() || ".-_:@".contains(c));
-    if is_plain { name.to_owned() } else { crate::console::in_shell(name) }
+    if is_plain { name.to_owned() } else { in_shell(name) }
 }
 
 /// Formats a Unix time in ms in the zone of this machine.

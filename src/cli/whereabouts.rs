@@ -12,7 +12,7 @@ use super::terminal;
 use crate::error::{Error, Result};
 use crate::model::address::with_port;
 use crate::settings::Config;
-use crate::store::datadir::layout::CURRENT;
+use crate::store::tools::has_store;
 
 const DEFAULT_URL: &str = "http://127.0.0.1:8848";
 
@@ -30,7 +30,6 @@ pub(super) fn url(server: Option<&str>, home: Option<&Path>) -> Result<String> {
         return Ok(url);
     }
     let is_named = env::var_os("NACOS_HOME").is_some_and(|home| !home.is_empty());
-    let has_store = |data: &Path| data.join(CURRENT.as_str()).exists();
     match Config::of_home(None) {
         Ok(config) if is_named || has_store(&config.data_dir) => return Ok(of_settings(&config)),
         // The files of a service are often closed to other users, who can still reach its port.

@@ -5,24 +5,20 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+pub(super) use crate::error::in_shell;
+
 const ENCODED_IN_URLS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Returns `text` in double quotes, with escapes that Java, Go, Python, JavaScript and YAML all understand.
 pub(super) fn quoted(text: &str) -> String {
     let escape = |c: char| match c {
         '"' | '\\' | '\n' | '\r' => c.escape_default().to_string(),
-        // The ranges contain the line breaks of Unicode, and the marks that reorder the text on the screen.
-        '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+        _ if crate::error::steers(c) => {
             format!("\\u{:04x}", u32::from(c))
         }
         _ => c.to_string(),
     };
     format!("\"{}\"", text.chars().map(escape).collect::<String>())
-}
-
-/// Returns `text` in single quotes, which a shell reads as one argument without interpreting any character.
-pub(crate) fn in_shell(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Returns `text` as a part of a URL or a form.

@@ -220,14 +220,6 @@ impl Checker {
     }
 }
 
-/// Fails with the reason if a part of `checker` would have no effect.
-pub(crate) fn check_settings(checker: &HealthChecker) -> Result<(), String> {
-    match checker {
-        HealthChecker::Http { headers, expected_code, .. } => http::check_settings(headers, *expected_code),
-        HealthChecker::Tcp | HealthChecker::Mysql { .. } | HealthChecker::None => Ok(()),
-    }
-}
-
 /// Runs one health check. The error says why it isn't allowed.
 async fn check(job: &Job, reach: &Reach, handshakes: &Handshakes) -> Result<Finding, Reason> {
     let (ip, port) = (job.slot.ip(), job.slot.port());

@@ -1,5 +1,6 @@
-//! Says why the health check of a persistent instance has not succeeded.
+//! Says why the health check of a persistent instance has not succeeded. The modules below read its settings.
 
+pub(crate) mod http;
 mod secrets;
 
 use serde::{Deserialize, Serialize};

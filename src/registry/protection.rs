@@ -41,7 +41,8 @@ impl Slot {
 impl Service {
     /// Works like [`Protection::reached`], for the instances of all clusters.
     pub(crate) fn protection(&self, rule: Protection) -> Option<(usize, usize)> {
-        let (settings, slots) = (self.settings(), self.slots());
+        let settings = self.settings();
+        let slots = self.slots();
         let counted = slots.iter().filter(|slot| slot.is_protectable(&settings));
         rule.reached(&settings, counted.filter_map(|slot| slot.for_clients()))
     }

@@ -40,7 +40,7 @@ pub(crate) use import::{check_vacant, fill};
 pub(crate) use incoming::{check_importable, check_row, rows_of_export};
 pub(crate) use inspect::inspect;
 pub(crate) use nacos::{nacos_cluster, nacos_service};
-pub(crate) use reading::{has_user, settings, stored_rows};
+pub(crate) use reading::{has_store, has_user, settings, stored_rows};
 pub(super) use rescue::check_not_interrupted;
 pub use verify::verify;
 

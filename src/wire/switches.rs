@@ -60,7 +60,7 @@ pub(crate) fn json_for_3(switches: &Switches) -> Vec<u8> {
 }
 
 /// Reads the request to set the switch with the name `entry` to `value`. The name is that of Nacos, or the one that the
-/// node shows. The result is `Ok(None)` if no command sets this switch alone, see [`with_one`].
+/// node shows. The result is `Ok(None)` if no command sets this switch alone, see `with_one`.
 ///
 /// # Errors
 /// Returns [`Error::Input`] with the message of Nacos if the value is not allowed. Returns [`Error::Refused`] if Nacos

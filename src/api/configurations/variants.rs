@@ -73,11 +73,8 @@ pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, con
         && (content.kind != variant.content.kind
             || variant.content.details.iter().any(|(name, value)| content.detail(name) != Some(value)))
     {
-        let seen = if condition == Condition::Overwrite {
-            Condition::Md5(content.text.md5.hex().into())
-        } else {
-            condition.clone()
-        };
+        let seen =
+            if condition == Condition::Overwrite { Condition::Md5(content.text.md5.hex()) } else { condition.clone() };
         publish::commit(app, by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
     }
     by.run(app, ConfigurationChange::Promote(key, name.into(), condition, by.signature(app))).await.map(drop)

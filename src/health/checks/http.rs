@@ -8,9 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Empty;
 use hyper::client::conn::http1;
-use hyper::header::{
-    CONNECTION, CONTENT_LENGTH, HOST, HeaderName, HeaderValue, LOCATION, TRANSFER_ENCODING, USER_AGENT,
-};
+use hyper::header::{CONNECTION, HOST, HeaderValue, LOCATION, USER_AGENT};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
@@ -21,32 +19,13 @@ use super::result::{CheckResult, Finding};
 use super::target;
 use crate::model::address::{canonical, with_port};
 use crate::model::check::Reason;
+use crate::model::check::http::{final_status, headers_of};
 
 /// Time limit from sending the request to receiving the response headers. Nacos has a limit of 500 ms, but only looks
 /// at it once a second. So it accepts responses that take up to 1 s.
 const ANSWER_LIMIT: Duration = Duration::from_millis(1_000);
 /// The user agent that Nacos sends with its health checks. Instances may recognize the checks by it.
 const AGENT: HeaderValue = HeaderValue::from_static("VIPServer");
-/// The headers that announce a body, which a check doesn't have.
-const RESERVED: [HeaderName; 2] = [CONTENT_LENGTH, TRANSFER_ENCODING];
-
-/// Fails with the reason if a check can't follow these settings. A header is named by its number, because any part of
-/// it may be a secret.
-pub(super) fn check_settings(headers: &str, expected_code: i32) -> Result<(), String> {
-    if let Some(index) = parsed(headers).position(|header| header.is_none()) {
-        let rule = "have the form name:value|name:value, and can't be Content-Length or Transfer-Encoding";
-        return Err(format!("header {} of the health check is invalid; headers {rule}", index + 1));
-    }
-    if expected_code != 0 && final_status(expected_code).is_none() {
-        return Err(format!("expectedResponseCode must be from 200 to 599, and not {expected_code}"));
-    }
-    Ok(())
-}
-
-fn final_status(code: i32) -> Option<StatusCode> {
-    let code = u16::try_from(code).ok().filter(|code| (200..600).contains(code))?;
-    StatusCode::from_u16(code).ok()
-}
 
 /// Sends a GET request to the instance at `address`, which is registered as `host` (an IP address or a host name). Only
 /// the response headers are read. An `expected_code` that no answer can have, such as 0, means 200.
@@ -88,17 +67,8 @@ fn request(host: &str, port: i32, path: &str, headers: &str) -> Option<Request<E
     map.insert(USER_AGENT, AGENT);
     map.insert(CONNECTION, HeaderValue::from_static("close"));
     // These replace the usual ones. Only settings from Nacos or an earlier release can have invalid headers.
-    map.extend(parsed(headers).flatten().collect::<HeaderMap>());
+    map.extend(headers_of(headers).flatten().collect::<HeaderMap>());
     Some(request)
-}
-
-/// Reads headers of the form `name:value|name:value`. One that can't be sent is `None`.
-fn parsed(pairs: &str) -> impl Iterator<Item = Option<(HeaderName, HeaderValue)>> {
-    pairs.split('|').filter(|pair| !pair.trim().is_empty()).map(|pair| {
-        let (name, value) = pair.split_once(':')?;
-        let name = HeaderName::from_bytes(name.trim().as_bytes()).ok().filter(|name| !RESERVED.contains(name))?;
-        Some((name, HeaderValue::from_str(value.trim()).ok()?))
-    })
 }
 
 /// Sends the request and returns the response. Only its status and headers can be used, because the connection is

@@ -14,6 +14,11 @@ use crate::store::datadir::lock::Lock;
 use crate::store::wal::{self, WalReport};
 use crate::store::{codec, format1, name_risk, upgrade};
 
+/// Whether a node has run with this data folder.
+pub(crate) fn has_store(dir: &Path) -> bool {
+    dir.join(crate::store::datadir::layout::CURRENT.as_str()).exists()
+}
+
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
 /// can then miss data that are there. So it reads the data of a running node up to this many times before it reports
 /// damage.
