@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Empty;
 use hyper::client::conn::http1;
-use hyper::header::{CONNECTION, HOST, HeaderValue, LOCATION, USER_AGENT};
+use hyper::header::{CONNECTION, HOST, HeaderName, HeaderValue, LOCATION, USER_AGENT};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
@@ -38,7 +38,7 @@ pub(super) async fn check(address: SocketAddr, host: &str, path: &str, headers: 
         let answer = timeout(ANSWER_LIMIT, ask(stream, request)).await.map_err(|_| CheckResult::Busy)?;
         let answer = answer.map_err(|_| CheckResult::Fail)?;
         let has_location = answer.headers().contains_key(LOCATION);
-        let result = if answer.status() == final_status(expected_code).unwrap_or(StatusCode::OK) {
+        let result = if answer.status() == final_status(expected_code).unwrap_or(StatusCode::OK.as_u16()) {
             CheckResult::Ok(start.elapsed().as_secs_f64() * 1_000.0)
         } else {
             failure(answer.status(), has_location)
@@ -67,7 +67,8 @@ fn request(host: &str, port: i32, path: &str, headers: &str) -> Option<Request<E
     map.insert(USER_AGENT, AGENT);
     map.insert(CONNECTION, HeaderValue::from_static("close"));
     // These replace the usual ones. Only settings from Nacos or an earlier release can have invalid headers.
-    map.extend(headers_of(headers).flatten().collect::<HeaderMap>());
+    let header = |(name, value): (&str, &str)| Some((name.parse::<HeaderName>().ok()?, value.parse().ok()?));
+    map.extend(headers_of(headers).flatten().filter_map(header).collect::<HeaderMap>());
     Some(request)
 }
 
