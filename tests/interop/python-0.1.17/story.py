@@ -136,6 +136,7 @@ class Story:
         check("another_group_is_apart", lambda: self.ports_are([], group="DEFAULT_GROUP"))
         check("another_namespace_is_apart", lambda: self.ports_are([], client=self.client(self.namespace + "-other")))
         check("get_one_instance", self.one_is_got)
+        check("defaults_make_no_twin", self.defaults_make_no_twin)
 
     def all_are_listed(self):
         hosts = {host["port"]: host for host in self.hosts()}
@@ -156,6 +157,21 @@ class Story:
         got = self.second.get_naming_instance("interop.Single", IP, ONE, cluster_name="c1")
         that(got["weight"] == 2.5 and got["metadata"] == {"text": TEXT}, f"got {got}")
         that(self.second.remove_naming_instance(**add), "not deregistered")
+
+    def defaults_make_no_twin(self):
+        # The client registers in the cluster `None`, and names no cluster afterwards.
+        place = ("interop.Defaults", IP, ONE)
+
+        def listed():
+            hosts = self.hosts(service=place[0], group="DEFAULT_GROUP")
+            return [(host["clusterName"], host["weight"], host["metadata"]) for host in hosts]
+
+        self.second.add_naming_instance(*place, metadata={"zone": "east"})
+        self.second.send_heartbeat(*place)
+        self.second.modify_naming_instance(*place, weight=3)
+        that(listed() == [("None", 3, {"zone": "east"})], f"got {listed()}")
+        self.second.remove_naming_instance(*place)
+        that(listed() == [], f"got {listed()}")
 
     def hosts(self, client=None, service=SERVICE, group=GROUP, **more):
         return (client or self.first).list_naming_instance(service, group_name=group, **more)["hosts"]
