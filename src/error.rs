@@ -86,9 +86,9 @@ pub(crate) fn steers(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Escapes the characters of a text that [`steers`] finds, for example a line break as `\n`. Every text that comes from a client or a
-/// file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a log, or send
-/// commands to a terminal.
+/// Escapes the characters of a text that [`steers`] finds, for example a line break as `\n`. Every text that comes from a
+/// client or a file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a
+/// log, or send commands to a terminal.
 pub(crate) fn one_line(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for c in text.chars() {

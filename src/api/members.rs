@@ -75,6 +75,6 @@ pub(crate) async fn change_switch(
     if let Some(switch) = switches::parse(entry, value)? {
         return change(switch).await.map(drop);
     }
-    let _turn = current::turn_to_merge(app).await?;
+    let _turn = current::turn_to_merge(app, "switches").await?;
     change(switches::with_one(&app.registry.settings().stored_switches(), entry, value)?).await.map(drop)
 }

@@ -55,7 +55,7 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, name
         require_known(app, &key)?;
     }
     let has_metadata = named.metadata.is_some();
-    let _turn = current::turn_to_merge(app).await?;
+    let _turn = current::turn_to_merge(app, &key).await?;
     let settings = named.over(&app.registry.find_service(&key).map(|known| known.settings()).unwrap_or_default());
     if has_metadata {
         settings.checked_minimum().map_err(Error::Input)?;
@@ -92,7 +92,7 @@ pub(crate) async fn update_cluster(
     has_metadata: bool,
 ) -> Result<()> {
     check_cluster_key(app, &key)?;
-    let _turn = current::turn_to_merge(app).await?;
+    let _turn = current::turn_to_merge(app, &key.service).await?;
     let known = app.registry.find_service(&key.service).and_then(|service| service.cluster(&key.name)?.settings);
     if !has_metadata && let Some(known) = known {
         settings.metadata = known.metadata.clone();

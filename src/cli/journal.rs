@@ -1,6 +1,7 @@
 //! Implements `nacre journal`, which prints the journal of a node, or the list of a service at a past time.
 //!
-//! With `--server` or `NACRE_SERVER`, the command asks the routes of a running node. Otherwise it reads the file in the data folder.
+//! With `--server` or `NACRE_SERVER`, the command asks the routes of a running node. Otherwise it reads the file in the data
+//! folder.
 
 pub(crate) mod flags;
 mod source;
