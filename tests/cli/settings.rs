@@ -256,7 +256,7 @@ fn a_value_that_may_have_swallowed_a_secret_is_masked_and_only_a_sure_one_is_ref
     assert!(refusal.contains("runs on into a secret") && !refusal.contains("Sesame"), "{refusal}");
     let wrapped = load("spring.api.token=abc\nOpen.Sesame=x\n", &[]).unwrap();
     assert_warns(&wrapped, &["line 2: ignored"]);
-    assert_warns(&load("spring.api.token=abc\n\nliquibase.enabled=false\n", &[]).unwrap(), &[]);
+    assert_warns(&load("spring.api.token=abc\n\nliquibase.enabled=false\n", &[]).unwrap(), &["line 3) is unknown"]);
 }
 
 #[test]
