@@ -273,7 +273,7 @@ impl Client {
             if reply.status == 503 || reply.location.is_some() {
                 return Err(Error::Unavailable(failed(&reply)));
             }
-            // Nacos 1.x answers a wrong password with the status 500 at times.
+            // The status 500 doesn't rule out a wrong password, so it also gets the advice below.
             if !reply.is_ok() && !reply.is_denied() && reply.status != 500 {
                 return Err(Error::Denied(failed(&reply)));
             }

@@ -68,7 +68,7 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, name
 pub(crate) async fn delete(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
     let command = if app.has_group() {
         let asked = app.commit.time().stamp();
-        // Members of 0.7.0 resolve the entry too, so it can't have this condition.
+        // The check comes before the command, not inside it: members of 0.7.0 apply the same log entry without it.
         current::require(app).await?;
         app.registry.find_service(&key).map_or(Ok(()), |service| service.refuse_persistent())?;
         Command::DeleteServiceAsOf(key, asked)

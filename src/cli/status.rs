@@ -67,6 +67,7 @@ fn unreadiness(remote: &Remote) -> Option<String> {
     Some(reply.text()?.split_once("not in readiness: ")?.1.to_owned())
 }
 
+/// Returns why changes would fail. Nodes of 0.7.0 send no `refusal`, so the status that an operator has set is read too.
 fn refusal(Status { refusal, server_status, .. }: &Status) -> Option<String> {
     if server_status == "UP" {
         refusal.clone()

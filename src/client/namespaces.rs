@@ -47,7 +47,7 @@ impl Namespaces {
     pub(crate) fn id_of(&self, text: &str, is_id: impl FnOnce() -> Result<bool>) -> Result<String> {
         let named = self.labels.named(text);
         if named.is_empty() {
-            // Some routes take `*` for all namespaces, so they would find data under it.
+            // Some routes read `*` as all namespaces, so it would pass for a namespace that has data.
             if text == "*" {
                 let ids = self.ids().into_iter().take(20).collect::<Vec<_>>().join(", ");
                 return Err(Error::Input(format!("`*` is no namespace; name one of {ids}")));

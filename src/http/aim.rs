@@ -22,7 +22,7 @@ pub(super) fn check(call: &Call<'_>) -> Result<()> {
     let own = own_parameters(call);
     let Some(first) = own.first() else { return Ok(()) };
     let changed = own.iter().find_map(|name| call.params.given(name)).unwrap_or(DEFAULT_NAMESPACE);
-    // There it names the namespace of the originals.
+    // The console's clone has two namespaces: `namespaceId` names the one that it copies from.
     let is_source = |name| name == ID && call.route.path == "/v3/console/cs/config/clone";
     for name in PARAMETERS.into_iter().filter(|name| !is_source(*name)) {
         if let Some(other) = call.params.given(name).filter(|other| *other != changed) {
@@ -51,15 +51,15 @@ fn own_parameters(call: &Call<'_>) -> &'static [&'static str] {
         // The first library for Node.js registers with a `tenant`, and then looks for its instance in `public`.
         return if call.is_from_sdk() { &[] } else { &[ID] };
     }
-    let is_new = *call.method == Method::POST;
+    let is_post = *call.method == Method::POST;
     match &*call.route.path {
-        "/v1/cs/configs" if is_new && has(call, "import", "true") => &[NAMESPACE],
-        "/v1/cs/configs" if !is_new && has(call, "delType", "ids") => &[],
+        "/v1/cs/configs" if is_post && has(call, "import", "true") => &[NAMESPACE],
+        "/v1/cs/configs" if !is_post && has(call, "delType", "ids") => &[],
         "/v1/cs/configs" | "/v1/cs/history/rollback" => &[TENANT],
         "/v1/cs/variants" | "/v1/cs/variants/promote" => &[TENANT, ID],
-        "/v1/console/namespaces" if is_new => &[CUSTOM_ID],
+        "/v1/console/namespaces" if is_post => &[CUSTOM_ID],
         "/v1/console/namespaces" if *call.method == Method::PUT => &[NAMESPACE],
-        "/v3/console/core/namespace" if is_new => &[CUSTOM_ID, ID],
+        "/v3/console/core/namespace" if is_post => &[CUSTOM_ID, ID],
         "/v3/console/cs/config/clone" => &["targetNamespaceId"],
         "/v3/admin/cs/config/batch" | "/v3/console/cs/config/batchDelete" => &[],
         path if path.contains("/cs/config") && call.route.is_wrapped => &[ID],

@@ -92,7 +92,7 @@ impl Version {
 ///
 /// Raft replicates persistent instances, but not their health. So the receiver only uses the health from the copy of a
 /// persistent instance. The copy must come from the node that runs the health checks for this instance. Its field
-/// `enabled` is false if the checked port has closed, which 0.7.0 neither sends nor reads.
+/// `enabled` has another meaning in such a copy: it is false if the checked port has closed. Nodes of 0.7.0 ignore it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Fact {
     /// Key of the instance.

@@ -180,8 +180,8 @@ impl Outbox {
     }
 
     /// Notes that the client has to acknowledge the message with this number, which contains a list for `topic`.
-    /// Earlier messages for the same subscription keep their time for that, but are not repeated. Returns `false` if the
-    /// client is no longer subscribed.
+    /// The client still has to acknowledge earlier messages for the same subscription in time, but they are not sent
+    /// again. Returns `false` if the client is no longer subscribed.
     fn expect(&self, topic: &Arc<Topic>, message: u64, deliveries: &Deliveries) -> bool {
         let mut state = self.state.lock();
         let Some(of_topic) = state.topics.get_mut(topic) else { return false };

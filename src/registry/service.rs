@@ -24,6 +24,7 @@ use super::lists::{ListKey, Lists, ServiceView};
 use super::numbers::Numbers;
 use super::slot::Slot;
 use super::{DatedList, digest};
+use crate::error::{Error, Result};
 use crate::model::clock::Now;
 use crate::model::fact::Fact;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
@@ -434,12 +435,12 @@ impl Service {
     }
 
     /// Fails if the service has persistent instances, which a deletion must not take along.
-    pub(crate) fn refuse_persistent(&self) -> crate::error::Result<()> {
+    pub(crate) fn refuse_persistent(&self) -> Result<()> {
         if !self.has_persistent() {
             return Ok(());
         }
         let name = &self.key.name;
-        Err(crate::error::Error::Input(format!("service {name} has persistent instances; deregister them first")))
+        Err(Error::Input(format!("service {name} has persistent instances; deregister them first")))
     }
 
     /// Whether the service has an ephemeral instance.

@@ -17,8 +17,8 @@ pub(super) fn unnamed<'a>(
     before.into_iter().flat_map(|before| before.details.iter()).filter(stays).chain(named).collect()
 }
 
-/// Returns an `earlier` content with the type and the details that are set at `present`. The others come back with the
-/// text, because a plain publication may have reset them.
+/// Returns the text of `earlier` with the type and the details of `present`. Whatever `present` leaves unset comes from
+/// `earlier`, because a publication that names no details resets them.
 pub(super) fn newer(earlier: &Content, present: &Content) -> Content {
     let describes = |(name, _): &(&str, &str)| detail::PUBLISHED.contains(name) && *name != detail::ENCRYPTED_KEY;
     let details = earlier.details.iter().chain(present.details.iter().filter(describes)).collect();

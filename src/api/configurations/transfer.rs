@@ -60,9 +60,11 @@ pub(crate) async fn import(
     keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
     let labels = plan::missing_labels(app, &by.admitted, labels, keys.iter().map(Key::namespace).collect())?;
     let (mut drafts, pieces) = packed(app, by, publications).await?;
-    for Draft { key, content } in drafts.iter_mut().filter(|_| condition == Condition::Overwrite) {
-        if let Some(before) = app.registry.configurations().current(key) {
-            content.details = keep::unnamed(Some(&before.content), content.text, content.details.iter());
+    if condition == Condition::Overwrite {
+        for Draft { key, content } in &mut drafts {
+            if let Some(before) = app.registry.configurations().current(key) {
+                content.details = keep::unnamed(Some(&before.content), content.text, content.details.iter());
+            }
         }
     }
     let terms = Terms { message: hotfixes::IMPORT.into(), labels, ..Terms::default() };

@@ -66,7 +66,8 @@ pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, con
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
     let table = app.registry.configurations();
-    // The command takes the type and the details of the variant. So that first gets those that were set after it.
+    // `Promote` copies the type and the details from the variant, which would undo later changes of them in the text
+    // for all clients. So the variant is first published again with those changes.
     if let (Some(variant), Some(current)) = (table.text(&key, Some(name)), table.current(&key))
         && current.modified.time_us > variant.modified.time_us
         && let content = keep::newer(&variant.content, &current.content)

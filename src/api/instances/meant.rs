@@ -58,7 +58,7 @@ pub(crate) enum Search {
 }
 
 impl Search {
-    /// Returns the search of a change or a heartbeat, where this is that of a read.
+    /// Turns the search that a read would use into the one for a change or a heartbeat.
     #[inline]
     pub(crate) fn for_change(self, names_cluster: bool) -> Self {
         if names_cluster { self } else { Self::Unnamed }

@@ -117,7 +117,10 @@ impl Request {
     /// also reaches the instance of the other kind. One that enables it undoes that.
     pub(super) fn updates(self, registry: &Registry, verb: Verb) -> Result<Vec<Command>> {
         let mut commands = vec![self.clone().update(registry, verb)?];
-        let Some(enabled) = self.named.enabled.filter(|_| !self.names_kind) else { return Ok(commands) };
+        if self.names_kind {
+            return Ok(commands);
+        }
+        let Some(enabled) = self.named.enabled else { return Ok(commands) };
         let (key, _) = self.find(registry, way(self.dialect, verb))?;
         let twin = meant(registry, InstanceKey { ephemeral: !key.ephemeral, ..key }, Choice::Named);
         if exists(registry, &twin) {
@@ -168,7 +171,7 @@ fn replacement(key: InstanceKey, instance: Instance) -> Command {
 }
 
 fn patch(key: InstanceKey, mut named: Patch, mut keys: Keys) -> Command {
-    // Without keys to merge, both commands do the same, and the stored form of a patch has a lower format level.
+    // Without keys to merge, `Patch` does the same as `Amend`, and its stored form needs a lower format level.
     if keys == Keys::Kept && named.metadata.iter().flatten().all(|added| added.is_empty()) {
         named.metadata = None;
         keys = Keys::Replaced;

@@ -22,8 +22,8 @@ pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str) -> Resu
     // The other commands print these forms.
     let mut parts = name.rsplitn(3, '/');
     let data_id = parts.next().unwrap_or_default();
-    let group = agreed(name, "--group", group, parts.next())?.unwrap_or(DEFAULT_GROUP);
-    let namespace = agreed(name, "--namespace", flags.namespace.as_deref(), parts.next())?;
+    let group = flag_or_part(name, "--group", group, parts.next())?.unwrap_or(DEFAULT_GROUP);
+    let namespace = flag_or_part(name, "--namespace", flags.namespace.as_deref(), parts.next())?;
     Key::new(DEFAULT_NAMESPACE, group, data_id)
         .map_err(|illegal| Error::Input(format!("{name}: {}", Error::from(illegal).message())))?;
     let remote = Remote::find(&flags.server)?;
@@ -51,7 +51,7 @@ pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str) -> Resu
 }
 
 /// Returns the value of a `flag`, or the `part` of the `name` that says the same.
-fn agreed<'a>(name: &str, flag: &str, value: Option<&'a str>, part: Option<&'a str>) -> Result<Option<&'a str>> {
+fn flag_or_part<'a>(name: &str, flag: &str, value: Option<&'a str>, part: Option<&'a str>) -> Result<Option<&'a str>> {
     match (value, part) {
         (Some(value), Some(part)) if value != part => {
             Err(Error::Input(format!("{name} doesn't agree with {flag} {value}")))

@@ -16,7 +16,9 @@ use serde_json::value::RawValue;
 
 use crate::error::{Error, Result};
 use crate::model::settings::{Setting, SettingKey, Switches};
-use crate::model::{ClusterKey, ClusterSettings, Metadata, Row, ServiceKey, ServiceSettings, encoding};
+use crate::model::{
+    ClusterKey, ClusterSettings, GROUP_SEPARATOR, HealthChecker, Metadata, Row, ServiceKey, ServiceSettings, encoding,
+};
 use crate::wire::datum::{self, EPHEMERAL};
 use crate::wire::{checker, metadata, selector};
 
@@ -142,7 +144,7 @@ fn text_of(path: &Path) -> Result<String> {
 /// Parses a service name of the form `NAMESPACE##GROUP@@NAME`.
 fn service_key(text: &str) -> Option<ServiceKey> {
     let (namespace, name) = text.split_once("##")?;
-    name.contains(crate::model::GROUP_SEPARATOR).then(|| ServiceKey::new(namespace, name))
+    name.contains(GROUP_SEPARATOR).then(|| ServiceKey::new(namespace, name))
 }
 
 /// Converts the record of a service to rows: one for the service and one for each of its clusters.
@@ -179,7 +181,7 @@ fn cluster_settings(record: &ClusterRecord<'_>) -> Result<ClusterSettings, Strin
     let default = ClusterSettings::default();
     let checker = record.health_checker.map(RawValue::get).filter(|text| *text != "null");
     // Nacos checks nothing with a type that it doesn't know.
-    let parse = |text| checker::parse_known(text).map(|known| known.unwrap_or(crate::model::HealthChecker::None));
+    let parse = |text| checker::parse_known(text).map(|known| known.unwrap_or(HealthChecker::None));
     Ok(ClusterSettings {
         checker: checker.map_or(Ok(default.checker), parse).map_err(message)?,
         check_port: record.check_port.unwrap_or(default.check_port),

@@ -9,14 +9,14 @@ use super::kind::{Counts, count};
 use crate::error::{Error, Result};
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
-use crate::store::datadir::DataDir;
 use crate::store::datadir::lock::Lock;
+use crate::store::datadir::{DataDir, layout};
 use crate::store::wal::{self, WalReport};
 use crate::store::{codec, format1, name_risk, upgrade};
 
 /// Whether a node has run with this data folder.
 pub(crate) fn has_store(dir: &Path) -> bool {
-    dir.join(crate::store::datadir::layout::CURRENT.as_str()).exists()
+    dir.join(layout::CURRENT.as_str()).exists()
 }
 
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command

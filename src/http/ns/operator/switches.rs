@@ -8,7 +8,7 @@ use crate::wire::switches;
 
 /// Handles `GET switches`: answers with all switches, which are settings for the whole cluster.
 pub(crate) fn show(call: &Call<'_>) -> Result<Step> {
-    // Those of the call are from before this member caught up.
+    // The switches in `call` were read when the request arrived, before this member had caught up with the leader.
     Step::json(switches::json(&call.app.switches()))
 }
 
