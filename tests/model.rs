@@ -125,9 +125,7 @@ impl Comparison {
                 let report = self.system.restart(kill);
                 match self.system.durability() {
                     Durability::Off => self.reference = Reference::default(),
-                    // In this mode, the system stops in order instead of being killed.
-                    Durability::Interval => self.reference.restart(false),
-                    _ => self.reference.restart(kill),
+                    _ => self.reference.restart(),
                 }
                 prop_assert_eq!((report.damage, report.skipped_rows), (None, 0));
                 prop_assert_eq!(report.rows as usize, self.reference.rows().len());

@@ -223,9 +223,12 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Register(key, instance) => instance::register(visible, key, instance.clone()),
         Command::Deregister(key) => instance::deregister(registry, key),
         Command::Exchange { register, remove } => instance::exchange(visible, register, remove, stamp),
-        Command::Replace(key, Instance { weight, enabled, metadata, .. }, _) if registry.is_connected(key) => {
+        Command::Replace(key, Instance { weight, enabled, metadata, .. }, _)
+            if key.ephemeral && (registry.is_connected(key) || registry.find(key).is_some()) =>
+        {
             let patch = Patch { weight: Some(*weight), enabled: Some(*enabled), ..Patch::default() };
-            connected::patch(registry, key, &Patch { metadata: Some(metadata.clone()), ..patch }, stamp)
+            let patch = Patch { metadata: Some(metadata.clone()), ..patch };
+            instance::patch_one(visible, key.clone(), &patch, Keys::Replaced, stamp)
         }
         Command::Replace(key, instance, text) => instance::replace(visible, key, instance.clone(), text),
         Command::Patch(address, patch) => instance::patch(visible, address, patch, Keys::Replaced, stamp),

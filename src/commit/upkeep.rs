@@ -94,9 +94,7 @@ impl Committer {
                     instances = self.registry.instance_count(),
                     "a new store has been written; writes work again"
                 );
-                // The folder may have been emptied.
-                self.notes.save_presumptions(&self.registry, &mut self.store);
-                self.notes.forget_saved_machines();
+                self.notes.put_back(&self.registry, &mut self.store);
                 self.status.set_failure(None);
                 self.retry = None;
             }
@@ -121,10 +119,8 @@ impl Committer {
             self.mend(Duration::ZERO);
         }
         self.store.note_ahead(self.time.ahead_ms());
-        let stopped_ms = self.store.closing_ms(wall_now_ms());
         self.notes.save_machines(&self.registry);
-        self.notes.write_unhealthy(&self.registry, stopped_ms);
-        self.store.close(self.registry.row_count() as u64, stopped_ms)
+        self.store.close(self.registry.row_count() as u64, wall_now_ms())
     }
 
     /// Lets the store measure its disk, if it is time for that. Returns whether a compaction should begin.

@@ -300,6 +300,11 @@ impl Slot {
         self.has(PRESUMED_DEAD)
     }
 
+    /// Whether this node has taken the instance from callers, and has had no heartbeat since.
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.has(FADING | PRESUMED_DEAD)
+    }
+
     /// Returns why the instance is presumed dead, if it is.
     pub(crate) fn presumption(&self) -> Option<Presumption> {
         match self.last_beat.load(Ordering::Relaxed) & (PRESUMED_DEAD | BY_SILENCE) {

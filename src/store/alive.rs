@@ -59,11 +59,6 @@ impl Store {
         }
     }
 
-    /// Returns the time from which the next start counts its downtime if the store is closed at `wall_now_ms`.
-    pub(crate) fn closing_ms(&self, wall_now_ms: u64) -> u64 {
-        self.disk.as_ref().filter(|disk| disk.is_down).map_or(wall_now_ms, |disk| disk.log.alive_ms())
-    }
-
     pub(crate) fn last_ending(&self) -> Ending {
         self.disk.as_ref().map(|disk| disk.last_ending).unwrap_or_default()
     }

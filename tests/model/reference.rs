@@ -41,13 +41,33 @@ struct Service {
     instances: BTreeMap<InstanceKey, Entry>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 struct Entry {
     instance: Instance,
     last_beat_ms: u64,
+    /// Whether a silence has made the instance unhealthy, and no sign of life has come since.
+    is_given_up: bool,
+    /// Whether its present bad health has begun with a silence. After a restart, the node doesn't know of later signs.
+    fell_silent: bool,
+}
+
+impl PartialEq for Entry {
+    fn eq(&self, other: &Self) -> bool {
+        self.instance == other.instance && self.last_beat_ms == other.last_beat_ms
+    }
 }
 
 impl Entry {
+    fn new(instance: Instance, last_beat_ms: u64) -> Self {
+        Self { instance, last_beat_ms, is_given_up: false, fell_silent: false }
+    }
+
+    /// Sets the health for an operator, who can't speak for a silent client.
+    fn set_health(&mut self, healthy: bool) {
+        self.fell_silent &= !self.instance.healthy;
+        self.instance.healthy = healthy && (self.instance.healthy || !self.is_given_up);
+    }
+
     /// Whether the instance may be judged by this last beat: no later beat has come, and the instance isn't marked by
     /// an operator.
     fn is_silent_since(&self, last_beat_ms: u64) -> bool {
@@ -141,7 +161,7 @@ impl Reference {
             let instances = view.slots.iter().map(|slot| {
                 let key = slot.key(service.key());
                 assert!(registry.find(&key).is_some() && !slot.is_gone(), "{key:?} is listed but can't be found");
-                (key, Entry { instance: unversioned(&slot.instance()), last_beat_ms: slot.last_beat_ms() })
+                (key, Entry::new(unversioned(&slot.instance()), slot.last_beat_ms()))
             });
             let held = Service {
                 settings: service.is_stored().then(|| (*service.settings()).clone()),
@@ -196,18 +216,21 @@ impl Reference {
 
     /// Notes a beat. Returns whether the instance exists.
     pub(crate) fn beat(&mut self, key: &InstanceKey, now_ms: u64) -> bool {
-        self.entry(key).map(|entry| entry.last_beat_ms = now_ms).is_some()
+        let Some(entry) = self.entry(key) else { return false };
+        entry.last_beat_ms = now_ms;
+        entry.is_given_up = false;
+        true
     }
 
     /// Restarts the node. Everything that was only in memory is gone. The node hasn't received any beats yet, so every
-    /// client gets the full time to send one. Only an orderly stop keeps the health of ephemeral instances.
-    pub(crate) fn restart(&mut self, was_killed: bool) {
+    /// client gets the full time to send one. The health of the instances stays.
+    pub(crate) fn restart(&mut self) {
         for service in self.services.values_mut() {
             let used: BTreeSet<_> = service.instances.keys().map(|key| key.cluster.to_string()).collect();
             service.clusters.retain(|name, settings| settings.is_some() || used.contains(name));
-            for (key, entry) in &mut service.instances {
+            for entry in service.instances.values_mut() {
                 entry.last_beat_ms = 0;
-                entry.instance.healthy |= was_killed && key.ephemeral && !entry.instance.is_marked();
+                entry.is_given_up = entry.fell_silent && !entry.instance.healthy;
             }
         }
         self.services.retain(|_, service| service.settings.is_some() || !service.clusters.is_empty());
@@ -235,7 +258,7 @@ impl Reference {
             Command::Register(key, instance) => self.register(key, instance, now_ms),
             Command::Deregister(key) => self.deregister(key),
             Command::Replace(key, instance, text) => self.replace(key, instance, text, now_ms),
-            Command::Patch(address, patch) => self.patch(address, patch, now_ms),
+            Command::Patch(address, patch) => self.patch(address, patch),
             Command::ChangeMetadata(service, scope, change) => self.change_metadata(service, scope, change),
             Command::SetHealth(address, healthy) => self.set_health(address, *healthy),
             Command::TurnHealthy(key) => {
@@ -246,7 +269,10 @@ impl Reference {
             }
             Command::TurnUnhealthy { key, last_beat_ms } => {
                 if let Some(entry) = self.entry(key).filter(|entry| entry.is_silent_since(*last_beat_ms)) {
-                    entry.instance.healthy = false;
+                    if std::mem::take(&mut entry.instance.healthy) && key.ephemeral {
+                        entry.is_given_up = true;
+                        entry.fell_silent = true;
+                    }
                 }
                 Answer::Done
             }
@@ -325,7 +351,8 @@ impl Reference {
             None => {}
         }
         instance.id = chosen_id.or(instance.id);
-        service.instances.insert(key.clone(), Entry { instance, last_beat_ms: now_ms });
+        let fell_silent = service.instances.get(key).is_some_and(|known| known.fell_silent);
+        service.instances.insert(key.clone(), Entry { fell_silent, ..Entry::new(instance, now_ms) });
         Answer::Done
     }
 
@@ -336,6 +363,12 @@ impl Reference {
     }
 
     fn replace(&mut self, key: &InstanceKey, instance: &Instance, text: &str, now_ms: u64) -> Answer {
+        if let Some(Entry { instance: known, .. }) = self.entry(key).filter(|_| key.ephemeral) {
+            known.weight = instance.weight;
+            known.enabled = instance.enabled;
+            known.metadata.clone_from(&instance.metadata);
+            return Answer::Done;
+        }
         let Some(service) = self.services.get(&key.service) else {
             let (namespace, name) = (&key.service.namespace, &key.service.name);
             let text = format!("service not found, namespace: {namespace}, service: {name}");
@@ -349,17 +382,16 @@ impl Reference {
         }
     }
 
-    fn patch(&mut self, address: &Address, patch: &Patch, now_ms: u64) -> Answer {
+    fn patch(&mut self, address: &Address, patch: &Patch) -> Answer {
         let Some(entry) = self.services.get_mut(&address.service).and_then(|service| service.instance_at(address))
         else {
             return Answer::Input("instance not found".into());
         };
-        entry.last_beat_ms = now_ms;
+        patch.healthy.iter().for_each(|healthy| entry.set_health(*healthy));
         let instance = &mut entry.instance;
         patch.metadata.iter().for_each(|metadata| instance.metadata = metadata.clone());
         patch.app.iter().for_each(|app| instance.app = Some(app.clone()));
         patch.weight.iter().for_each(|weight| instance.weight = *weight);
-        patch.healthy.iter().for_each(|healthy| instance.healthy = *healthy);
         patch.enabled.iter().for_each(|enabled| instance.enabled = *enabled);
         Answer::Done
     }
@@ -397,7 +429,7 @@ impl Reference {
             return Answer::Input(text);
         }
         if let Some(entry) = service.instance_at(address) {
-            entry.instance.healthy = healthy;
+            entry.set_health(healthy);
         }
         Answer::Done
     }

@@ -24,9 +24,17 @@ pub(super) fn set(registry: &Registry, address: &Address, healthy: bool, stamp: 
         Some((key, _)) if registry.is_connected(&key) => {
             connected::patch(registry, &key, &Patch { healthy: Some(healthy), ..Patch::default() }, stamp)
         }
-        Some((key, found)) => change_health(&key, found, healthy),
+        Some((key, found)) => {
+            let healthy = found.slot.as_deref().is_some_and(|slot| granted(slot, healthy));
+            change_health(&key, found, healthy)
+        }
         None => Ok(Resolved::nothing()),
     }
+}
+
+/// Returns the health that an instance gets if an operator has `wanted` one. Only its client ends the node's own verdict.
+pub(super) fn granted(slot: &Slot, wanted: bool) -> bool {
+    wanted && (slot.with(|known| known.healthy) || !slot.is_given_up())
 }
 
 /// Gives an instance the health that an active health check has found.

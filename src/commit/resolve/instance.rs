@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{Resolved, Source, Step, Visible, check_row, connected};
+use super::{Resolved, Source, Step, Visible, check_row, connected, health};
 use crate::commit::stamp;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Keys, MetadataChange, Outcome, Patch, Scope};
@@ -215,7 +215,7 @@ fn remove_unconnected(registry: &Registry, key: &InstanceKey, found: Lookup) -> 
 /// Replaces the properties of an instance. If no cluster of the service has an instance with this IP address and port,
 /// the caller gets an error that contains `text`, a description of the instance. If only another cluster has one, a new
 /// instance is added to the cluster in `key`.
-pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, mut instance: Instance, text: &str) -> Result<Resolved> {
+pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, instance: Instance, text: &str) -> Result<Resolved> {
     let ServiceKey { namespace, name } = &key.service;
     let Some(service) = visible.service(&key.service) else {
         return Err(Error::Refused(format!("service not found, namespace: {namespace}, service: {name}")));
@@ -227,13 +227,7 @@ pub(super) fn replace(visible: Visible<'_>, key: &InstanceKey, mut instance: Ins
     if !is_known {
         return Err(Error::Refused(format!("instance not exist: {text}")));
     }
-    // An update comes from an operator, and is no sign that a client is back. So a presumption stays.
-    if visible.find(key).slot.is_some_and(|slot| slot.is_presumed_dead()) && !instance.is_marked() {
-        instance.healthy = false;
-    }
-    let mut resolved = register(visible, key, instance)?;
-    resolved.steps.retain(|step| !matches!(step, Step::Revive(..)));
-    Ok(resolved)
+    register(visible, key, instance)
 }
 
 /// Finds the instance at an address. If there is a persistent and an ephemeral instance, the persistent one is
@@ -258,6 +252,7 @@ pub(super) fn patch(
     patch_one(visible, address.instance_key(!has_persistent), patch, keys, stamp)
 }
 
+/// Changes some properties of an instance. That is no sign of life, because it may come from an operator.
 pub(super) fn patch_one(
     visible: Visible<'_>,
     key: InstanceKey,
@@ -269,7 +264,8 @@ pub(super) fn patch_one(
         return connected::patch(visible.registry, &key, patch, stamp);
     }
     let found = visible.find(&key);
-    let before = found.slot.as_ref().ok_or_else(|| Refusal::UnknownInstance.about(""))?.instance();
+    let slot = found.slot.as_ref().ok_or_else(|| Refusal::UnknownInstance.about(""))?;
+    let before = slot.instance();
     let mut instance = (*before).clone();
     match &patch.metadata {
         Some(named) if keys == Keys::Kept || before.is_detached() => {
@@ -282,9 +278,9 @@ pub(super) fn patch_one(
         instance.app = Some(app.clone());
     }
     instance.weight = patch.weight.unwrap_or(instance.weight);
-    instance.healthy = patch.healthy.unwrap_or(instance.healthy);
+    instance.healthy = patch.healthy.map_or(instance.healthy, |wanted| health::granted(slot, wanted));
     instance.enabled = patch.enabled.unwrap_or(instance.enabled);
-    Resolved::steps(vec![Step::put(key, instance, found, true)])
+    Resolved::steps(vec![Step::put(key, instance, found, false)])
 }
 
 pub(super) fn change_metadata(

@@ -1,87 +1,111 @@
-//! Decides the health of restored ephemeral instances, which holds until their clients are heard.
+//! Decides the health of restored instances, which holds until their clients are heard.
 //!
-//! That health changes too often to be logged, so the flags in stored rows are stale. After a long downtime, every
-//! instance is presumed dead. Otherwise it is healthy, unless one of the first two files of [`HealthNotes`] names it:
+//! The health of ephemeral instances isn't logged, so the flags in stored rows are stale. After a long downtime, each of
+//! them is presumed dead. Otherwise it is healthy, unless the node had taken it from callers. A single node keeps two
+//! files for its next start, which outlast a kill:
 //!
-//! | file | names the instances that | is written | outlasts |
-//! |---|---|---|---|
-//! | [`presumed-dead`](presumptions) | are presumed dead | while the node runs | a kill |
-//! | [`unhealthy.json`](unhealthy) | are unhealthy | at an orderly stop | only that stop |
-//! | [`machines.json`](machines) | are on other machines | while the node runs | a kill |
+//! | file | names the instances that |
+//! |---|---|
+//! | [`presumed-dead`](verdicts) | the node has taken from callers |
+//! | [`machines.json`](machines) | are on other machines |
 //!
-//! A member has none of these files, because its peers may hear the clients while it is down.
+//! A member has neither, because its peers may hear the clients while it is down.
 
 mod machines;
-mod presumptions;
 mod unhealthy;
+mod verdicts;
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use foldhash::HashMap;
-
 use super::Start;
+use crate::commit::resolve::Step;
 use crate::model::Durability;
 use crate::model::command::Presumption;
 use crate::model::{Instance, Row};
 use crate::registry::{Lookup, Registry, Service, Slot};
+use crate::store::Store;
 use crate::store::datadir::DataDir;
-
-/// The health of a restored ephemeral instance until its client is heard.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Assumed {
-    Healthy,
-    Unhealthy,
-    Dead(Presumption),
-}
+use unhealthy::Unhealthy;
+use verdicts::{Verdict, hash_of};
 
 /// What a node remembers about health for its next start. The committer keeps it up to date.
 #[derive(Default)]
 pub(in crate::commit) struct HealthNotes {
-    /// The folder of the files. It is `None` on a member, and without a store.
+    /// The folder of the files. It is `None` on a member and without a store, and so is `verdicts`.
     dir: Option<DataDir>,
     machines: machines::Note,
-    /// The instances in `presumed-dead`, by the values of their cells. All fields below describe that file too.
-    cells: HashMap<u64, presumptions::Cell>,
-    /// The number of cells that the file had when it was last saved.
-    capacity: usize,
-    /// Whether the file may lack an instance that is presumed dead.
-    is_behind: bool,
-    /// Whether the last look has found no noted instance that is still presumed dead.
-    is_obsolete: bool,
-    looked: Option<Instant>,
+    verdicts: Option<verdicts::Note>,
+}
+
+impl HealthNotes {
+    /// Notes what `steps` change about the health of instances. Call this before they are applied.
+    pub(in crate::commit) fn precede<'s>(
+        &mut self,
+        steps: impl Iterator<Item = &'s Step>,
+        registry: &Registry,
+        store: &mut Store,
+    ) {
+        if let Some(note) = &mut self.verdicts {
+            note.precede(steps, registry, store);
+        }
+    }
+
+    pub(in crate::commit) fn look_after(&mut self, registry: &Registry, store: &mut Store, now: Instant) {
+        self.look_after_machines(registry, now);
+        self.verdicts.iter_mut().for_each(|note| note.look_after(registry, store, now));
+    }
+
+    /// Writes the files anew if the folder has been emptied.
+    pub(in crate::commit) fn put_back(&mut self, registry: &Registry, store: &mut Store) {
+        self.verdicts.iter_mut().for_each(|note| note.save(registry, store));
+        self.forget_saved_machines();
+    }
 }
 
 impl Start<'_> {
     /// Timeouts start now, because the node heard no heartbeats while it was down.
     pub(super) fn decide_health(&mut self) -> HealthNotes {
         self.registry.begin(self.now_ms);
-        let has_notes = self.options.store.durability != Durability::Off && !self.registry.is_member();
-        let mut notes = HealthNotes { dir: has_notes.then(|| DataDir::at(&self.options.store.dir)), ..<_>::default() };
-        let at_stop = notes.take_unhealthy(self.report.last_alive_ms);
-        notes.read_presumptions(&mut self.store);
+        let mut notes = HealthNotes::default();
+        let mut at_stop = Unhealthy::default();
+        if self.options.store.durability != Durability::Off && !self.registry.is_member() {
+            let dir = DataDir::at(&self.options.store.dir);
+            at_stop = Unhealthy::take(&dir, self.report.last_alive_ms);
+            notes.verdicts = Some(verdicts::Note::read(dir.clone(), &mut self.store));
+            notes.dir = Some(dir);
+        } else {
+            self.store.vouch_for_note(false);
+        }
         let was_long = self.report.downtime_ms.is_some_and(|ms| ms > self.options.max_downtime_ms);
         let machines = notes.read_machines();
-        let is_any_named = was_long || !at_stop.is_empty() || !notes.cells.is_empty() || !machines.is_empty();
-        let services = if is_any_named { self.registry.services() } else { Vec::new() };
+        let has_verdicts = was_long || !at_stop.is_empty() || notes.verdicts.iter().any(|note| !note.is_empty());
+        let services = if has_verdicts || !machines.is_empty() { self.registry.services() } else { Vec::new() };
         for service in services {
             for slot in service.slots() {
-                if !slot.is_ephemeral() || slot.with(Instance::is_marked) {
-                    continue;
-                }
-                if machines.contains(slot.ip()) {
+                let needs_signs = || slot.is_ephemeral() && !slot.with(Instance::is_marked);
+                if machines.contains(slot.ip()) && needs_signs() {
                     self.registry.note_origin(&slot, true);
                 }
-                let cause = if was_long { Some(Presumption::Restored) } else { notes.presumption(&service, &slot) };
-                let assumed = cause.map_or_else(|| at_stop.of(&service, &slot), Assumed::Dead);
-                notes.is_behind |= matches!(assumed, Assumed::Dead(_));
-                self.report.unhealthy_until_beat += u64::from(was_long && slot.with(Instance::may_be_healthy));
-                assume(self.registry, &service, &slot, assumed);
+                if !has_verdicts {
+                    continue;
+                }
+                let hash = hash_of(&service, &slot);
+                let verdict = if was_long && needs_signs() {
+                    self.report.unhealthy_until_beat += u64::from(slot.with(Instance::may_be_healthy));
+                    Some(Verdict::Dead(Presumption::Restored))
+                } else {
+                    notes.verdicts.as_ref().and_then(|note| note.verdict(hash)).or(at_stop.verdict(&service, &slot))
+                };
+                if let Some(verdict) = verdict.filter(|verdict| *verdict == Verdict::ClosedPort || needs_signs()) {
+                    uphold(self.registry, &service, &slot, verdict);
+                    notes.verdicts.iter_mut().for_each(|note| note.restore(hash, verdict));
+                }
             }
         }
         notes.note_restored_machines(self.registry, machines.len());
         // Save before the store records that the node is alive. After that, a further start would see a short downtime.
-        notes.save_presumptions(self.registry, &mut self.store);
+        notes.verdicts.iter_mut().for_each(|note| note.save(self.registry, &mut self.store));
         notes
     }
 }
@@ -91,14 +115,17 @@ pub(super) fn is_flag_stale(instance: &Instance) -> bool {
     instance.is_listed() && !instance.is_marked() && instance.may_be_healthy()
 }
 
-/// Gives a restored ephemeral instance the health that is `assumed` for it.
-fn assume(registry: &Registry, service: &Arc<Service>, slot: &Arc<Slot>, assumed: Assumed) {
-    if assumed != Assumed::Healthy && slot.with(|known| known.healthy && known.may_be_healthy()) {
+/// Takes a restored instance from callers again.
+fn uphold(registry: &Registry, service: &Arc<Service>, slot: &Arc<Slot>, verdict: Verdict) {
+    match verdict {
+        Verdict::ClosedPort => return slot.set_closed_port(true),
+        Verdict::Unhealthy => {}
+        Verdict::Silent => _ = slot.decide_fading(slot.last_beat_ms()),
+        Verdict::Dead(cause) => _ = slot.presume_dead(slot.last_beat_ms(), cause),
+    }
+    if slot.with(|known| known.healthy && known.may_be_healthy()) {
         let instance = Arc::new(slot.with(|known| Instance { healthy: false, ..known.clone() }));
         let found = Lookup { service: Some(service.clone()), slot: Some(slot.clone()) };
         registry.apply_found(Row::Instance(slot.key(service.key()), Some(instance)), found, 0, false);
-    }
-    if let Assumed::Dead(cause) = assumed {
-        slot.presume_dead(slot.last_beat_ms(), cause);
     }
 }

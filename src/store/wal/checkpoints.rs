@@ -48,11 +48,6 @@ impl Wal {
         Ok(())
     }
 
-    /// Returns the last time at which the node is known to have run, in Unix ms.
-    pub(in crate::store) fn alive_ms(&self) -> u64 {
-        self.checkpoint.alive_ms
-    }
-
     /// Writes the current time to the file `tail`, so that the next start knows how long the node was down. `rows` is
     /// the number of rows that the node holds, and `logged_rows` also counts the outdated rows in the log.
     /// `is_complete` is true when the log contains every row of the node.

@@ -55,7 +55,7 @@ impl HealthNotes {
     }
 
     /// Lets the next look write the file anew, because the folder may have been emptied.
-    pub(in crate::commit) fn forget_saved_machines(&mut self) {
+    pub(super) fn forget_saved_machines(&mut self) {
         self.machines.version = None;
     }
 
