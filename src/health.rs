@@ -336,7 +336,7 @@ impl HealthLoop {
         let enabled = self.switches.health_check_enabled;
         if enabled {
             added.iter().for_each(|(service, slot)| self.registry.hearing().newcomers.note(service, slot));
-            added.into_iter().for_each(|added| self.takeovers.note(added, now_ms));
+            added.into_iter().for_each(|added| self.takeovers.note(&self.registry, added, now_ms));
         }
         self.takeovers.tick(&self.registry, now_ms, |command| enabled && self.commit.post(command).is_ok());
         self.isolation.iter_mut().for_each(|watch| watch.tick(&self.registry, now_ms));

@@ -360,8 +360,9 @@ impl Registry {
         // The position is read first, so that the health is never older than it.
         let position = (!slot.is_ephemeral()).then(|| self.raft_position());
         let fact = service.known(slot, now);
-        // A restored instance may be presumed dead although a peer has heard its client, so that stays with this node.
-        let is_silent = slot.is_presumed_dead() && !fact.instance.healthy && self.is_heard(service, slot);
+        // A peer may have heard a client that this node presumes dead for a long downtime, so that stays with this node.
+        let has_evidence = life::heals(slot) || (slot.is_presumed_dead() && self.is_heard(service, slot));
+        let is_silent = has_evidence && !fact.instance.healthy;
         let age = match position {
             Some(position) => Age::Position(position),
             None if is_silent && fact.instance.connected_client().is_some() => Age::Presumed { delay_ms: 0 },

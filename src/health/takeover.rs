@@ -7,12 +7,16 @@
 //! been heard within [`FOLLOW_MS`]. One of them is enough, so a process that slowly registers its many services again
 //! keeps them all. Nothing is removed: the instances are presumed dead until their own clients heal them.
 //!
+//! An earlier instance doesn't get that time if its own service has *moved*, that is, has registered an address that it
+//! didn't have. That is the second signal.
+//!
 //! Like `expiry`, this module reads no clock, and each member decides for itself after it has asked its peers.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 
 use foldhash::quality::RandomState;
+use foldhash::{HashMap, HashSet};
 
 use super::expiry::MAX_COMMANDS;
 use super::{AskPeers, Placed};
@@ -34,6 +38,8 @@ pub(super) struct Takeovers {
     /// Each instance has the hash of its address and port, by which the list is sorted.
     earlier: Vec<(u64, Placed)>,
     later: BTreeMap<u64, Later>,
+    /// The instances at new addresses, by the numbers of their services.
+    moves: HashMap<u64, Vec<Placed>>,
     hasher: RandomState,
     forget_ms: u64,
     ask: Option<AskPeers>,
@@ -44,8 +50,8 @@ struct Later {
     since_ms: u64,
     asked_ms: Option<u64>,
     instances: Vec<Placed>,
-    /// How many of the earlier instances at the port have been dealt with. Their commands may still be in the queue.
-    done: usize,
+    /// Which of the earlier instances at the port have been dealt with. Their commands may still be in the queue.
+    done: HashSet<usize>,
 }
 
 fn at(earlier: &[(u64, Placed)], port: u64) -> impl Iterator<Item = &Placed> + Clone {
@@ -80,13 +86,20 @@ impl Takeovers {
     }
 
     /// Notes an instance that has been added to the registry.
-    pub(super) fn note(&mut self, added: Placed, now_ms: u64) {
+    pub(super) fn note(&mut self, registry: &Registry, added: Placed, now_ms: u64) {
         if self.earlier.is_empty() {
             return;
         }
         let port = self.port_of(&added.1);
+        if !at(&self.earlier, port).any(|(old, _)| old.key() == added.0.key()) {
+            let moves = self.moves.entry(added.0.number()).or_default();
+            // One instance whose client has been heard is proof enough.
+            if !moves.last().is_some_and(|(service, slot)| registry.is_heard(service, slot)) {
+                moves.push(added.clone());
+            }
+        }
         if at(&self.earlier, port).next().is_some() {
-            let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new(), done: 0 };
+            let first = Later { since_ms: now_ms, asked_ms: None, instances: Vec::new(), done: HashSet::default() };
             self.later.entry(port).or_insert(first).instances.push(added);
         }
     }
@@ -97,10 +110,21 @@ impl Takeovers {
         let (mut left, mut followed) = (MAX_COMMANDS, Vec::new());
         let excused_ms = registry.hearing().excused_ms().max(registry.hearing().isolation.ended_ms());
         self.later.retain(|port, later| {
-            if left == 0 || now_ms < later.since_ms.max(excused_ms) + FOLLOW_MS {
+            let earlier = at(&self.earlier, *port);
+            let has_waited = now_ms >= later.since_ms.max(excused_ms) + FOLLOW_MS;
+            let has_moved =
+                |(service, _): &Placed| self.moves.get(&service.number()).into_iter().flatten().any(is_heard);
+            let is_due = |(index, placed): &(usize, &Placed)| {
+                (has_waited || has_moved(placed)) && is_undecided(placed) && !later.done.contains(index)
+            };
+            if left == 0 {
                 return true;
             }
-            let earlier = at(&self.earlier, *port);
+            let due: Vec<_> = earlier.clone().enumerate().filter(is_due).collect();
+            if due.is_empty() {
+                later.asked_ms = None;
+                return !has_waited;
+            }
             let was_there = |(service, _): &Placed| earlier.clone().any(|(old, _)| old.key() == service.key());
             if earlier.clone().any(is_heard) || later.instances.iter().any(|added| was_there(added) && is_heard(added))
             {
@@ -109,7 +133,7 @@ impl Takeovers {
             }
             // A peer may have passed on an instance whose client is just as dead.
             let Some((newcomer, _)) = later.instances.iter().find(|added| is_heard(added)) else {
-                return earlier.clone().any(is_undecided);
+                return true;
             };
             if let Some(ask) = &self.ask {
                 // Beats go to the owner of a service, and other members learn of them seconds later.
@@ -121,8 +145,7 @@ impl Takeovers {
                     return true;
                 }
             }
-            let rest = earlier.enumerate().skip(later.done);
-            for (index, placed @ (service, slot)) in rest.filter(|(_, placed)| is_undecided(placed)) {
+            for (index, placed @ (service, slot)) in due {
                 let presume = Command::Presume {
                     key: slot.key(service.key()),
                     last_beat_ms: slot.last_beat_ms(),
@@ -131,7 +154,7 @@ impl Takeovers {
                 if is_heard(placed) || left == 0 || !post(presume) {
                     return true;
                 }
-                later.done = index + 1;
+                later.done.insert(index);
                 left -= 1;
                 tracing::warn!(
                     service = &*service.key().name,
@@ -141,7 +164,7 @@ impl Takeovers {
                     "a restored instance is unhealthy, because another service has registered its address"
                 );
             }
-            false
+            !has_waited
         });
         if now_ms >= self.forget_ms || !followed.is_empty() {
             self.forget_ms = now_ms + FORGET_MS;
@@ -150,6 +173,9 @@ impl Takeovers {
                 !of_port.iter().any(is_settled) && of_port.iter().any(|(_, placed)| is_undecided(placed))
             };
             self.earlier = self.earlier.chunk_by(|a, b| a.0 == b.0).filter(is_open).flatten().cloned().collect();
+            let awaited: HashSet<_> = self.earlier.iter().map(|(_, (service, _))| service.number()).collect();
+            self.moves.retain(|service, _| awaited.contains(service));
+            self.moves.shrink_to_fit();
         }
     }
 }

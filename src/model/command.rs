@@ -174,7 +174,7 @@ pub enum Presumption {
     /// It is restored and unheard after a long downtime, or another service has taken its port over. That port may belong
     /// to another process by now, so only its client ends this.
     Restored,
-    /// Its connection and its port have fallen silent. An open port ends this too.
+    /// Its client is silent, and its port is silent or closed. An open port ends this too.
     Silence,
 }
 

@@ -31,8 +31,9 @@
 //! |---|---|
 //! | accepts a connection, and the instance is presumed dead because of a silence | that is a sign of life ([`heals`]) |
 //! | has been registered by another application since that presumption | it proves nothing, so the instance is presumed dead until its client is back |
-//! | refuses one, and no connection holds the instance | its process has ended ([`Refusal`]) |
-//! | refuses one in the node's first 10 s, without a second signal | nothing follows |
+//! | refuses one in the node's first 10 s, on another machine and without a second signal | nothing follows ([`Refusal`]) |
+//! | refuses one, and no connection has held the instance in this run | it is presumed dead until the port is open again |
+//! | has refused each one for 3 s, or refuses one after the end of a connection | its process has ended |
 
 use super::leases::member_of;
 use super::{Registry, Service, Slot, digest};
@@ -52,6 +53,8 @@ const SILENT_PORT_MS: u64 = 30_000;
 const RIVAL_MARGIN_MS: u64 = 1_000;
 /// For this many ms after its start, network policies and sidecars may still reject the connections of a node.
 pub(crate) const ADMISSION_MS: u64 = 10_000;
+/// A living process may close its port for this many ms, for example to reload its web server.
+const RELOAD_MS: u64 = 3_000;
 
 /// What a node knows about the client of one instance. All times are in ms.
 #[derive(Debug, Clone, Copy, Default)]
@@ -230,15 +233,34 @@ pub(crate) fn heals(slot: &Slot) -> bool {
 pub(crate) struct Refusal {
     /// For how many ms the node has run.
     pub(crate) run_ms: u64,
-    pub(crate) is_loopback: bool,
+    /// Whether the port is on the node's own machine, so that no network policy stands in between.
+    pub(crate) is_local: bool,
     /// Whether the port has accepted a probe in this run, or the client has ended a connection in it.
     pub(crate) has_second_signal: bool,
+    /// Whether the instance is restored, and no connection has held it in this run.
+    pub(crate) is_restored: bool,
+    /// For how many ms the port has given nothing but refusals that count.
+    pub(crate) closed_ms: u64,
+}
+
+/// What a [`Refusal`] proves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Proof {
+    Nothing,
+    /// Callers can't reach the process, but it may live.
+    ClosedPort,
+    EndedProcess,
 }
 
 impl Refusal {
-    /// Whether it proves that the process has ended.
-    pub(crate) fn counts(self) -> bool {
-        self.run_ms >= ADMISSION_MS || self.is_loopback || self.has_second_signal
+    pub(crate) fn proof(self) -> Proof {
+        if self.run_ms < ADMISSION_MS && !self.is_local && !self.has_second_signal {
+            Proof::Nothing
+        } else if self.is_restored && self.closed_ms < RELOAD_MS {
+            Proof::ClosedPort
+        } else {
+            Proof::EndedProcess
+        }
     }
 }
 

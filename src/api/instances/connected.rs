@@ -322,6 +322,10 @@ impl Connected {
         let attempts = if probe.orphan.is_some() { &self.attempts.0 } else { &self.attempts.1 };
         let _attempt = attempts.acquire().await;
         let port = self.try_port(probe.address, Instant::now() + CONNECT_WAIT).await;
+        if port == Port::Refused && probe.orphan.is_some() {
+            let interfaces = self.app.interfaces.addresses();
+            self.keeper.lock().set_interfaces(interfaces);
+        }
         self.keeper.lock().probed(probe, port, self.app.clock.now_ms());
     }
 

@@ -111,6 +111,8 @@ pub enum Port {
 pub enum Intent {
     /// End the instance and its override.
     Bury(Stamp),
+    /// Presume the instance dead until its port is open again.
+    Hide(Stamp),
     /// Replace the registration that came through another member by that of a connection to this node. Only that member
     /// is asked. If all were, two holders would each find the other, and neither would ever replace the registration.
     TakeOver(Stamp),
@@ -121,7 +123,7 @@ pub enum Intent {
 impl Intent {
     pub(super) fn inquiry(self) -> Inquiry {
         match self {
-            Self::Bury(_) => Inquiry::Orphan,
+            Self::Bury(_) | Self::Hide(_) => Inquiry::Orphan,
             Self::TakeOver(_) => Inquiry::TakeOver,
             Self::Leave(_) => Inquiry::Leave,
         }
@@ -390,10 +392,7 @@ impl Keeper {
     /// Records the result of a [`Task::Probe`].
     pub fn probed(&mut self, probe: Probe, port: Port, now_ms: u64) {
         match probe.orphan {
-            Some(seen) => {
-                let port = self.admission.weigh(probe.address, port, now_ms);
-                self.orphan_probed(probe.key, seen, port, now_ms);
-            }
+            Some(seen) => self.orphan_probed(probe, seen, port, now_ms),
             None => {
                 self.silences.probed(probe.address, port);
                 self.unopened_probed(probe.key, port, now_ms);
@@ -413,6 +412,7 @@ impl Keeper {
                 is_silent.then_some(Command::Bury(key, seen))
             }
             Intent::Bury(seen) => (!self.holds(&key)).then_some(Command::Bury(key, seen)),
+            Intent::Hide(seen) => self.hide(key, seen),
             Intent::TakeOver(seen) => self.put_back(&key, Some(seen)),
         }
     }

@@ -18,6 +18,8 @@ enum Event {
     Register(&'static str),
     NewAt(&'static str, i32),
     Deregister(&'static str),
+    /// The service registers another address.
+    Move(&'static str),
     /// A peer has heard the client.
     Report(&'static str),
     /// A peer sends a new service whose client nobody has heard.
@@ -46,6 +48,7 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
                 Event::NewAt(ip, port) => {
                     inbox.note(&run(Command::Register(key("new", ip, port), Instance::default())))
                 }
+                Event::Move(name) => inbox.note(&run(Command::Register(key(name, "fd00::7", 80), Instance::default()))),
                 Event::Deregister(name) => drop(run(Command::Deregister(at_port(name)))),
                 Event::Report(name) => registry.find(&at_port(name)).unwrap().hear(now_ms),
                 Event::Hearsay => inbox.note(registry.apply(row(at_port("new")), 0, false).as_slice()),
@@ -54,7 +57,7 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
                 Event::FullQueue => is_full = true,
             }
         }
-        inbox.take_added().into_iter().for_each(|added| takeovers.note(added, now_ms));
+        inbox.take_added().into_iter().for_each(|added| takeovers.note(&registry, added, now_ms));
         takeovers.tick(&registry, now_ms, |command| {
             if !is_full && !run(command).is_empty() {
                 told = Some(second);
@@ -63,6 +66,7 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
         });
     }
     assert!(told.is_none() || takeovers.earlier.is_empty() && takeovers.later.is_empty(), "nothing stays in memory");
+    assert!(told.is_none() || takeovers.moves.is_empty());
     let is_dead = |slot: Arc<Slot>| slot.is_presumed_dead() && !slot.instance().healthy;
     (told, ["a", "b"].into_iter().filter(|name| registry.find(&at_port(name)).is_some_and(is_dead)).collect())
 }
@@ -87,6 +91,13 @@ fn a_port_is_taken_over_if_no_earlier_service_follows() {
         (vec![new, (5, Timeout("a")), (5, Timeout("b"))], Some(12), "ab"),
         (vec![new, (8, Pause)], Some(12), "ab"),
         (vec![new, (12, FullQueue)], Some(13), "ab"),
+        (vec![(1, Move("a"))], None, ""),
+        (vec![(1, Move("a")), (1, Move("b")), new], Some(2), "ab"),
+        (vec![new, (4, Move("a")), (5, Move("b"))], Some(5), "ab"),
+        (vec![new, (4, Move("a"))], Some(12), "ab"),
+        (vec![new, (4, Move("a")), (9, Register("b"))], Some(4), "a"),
+        (vec![(1, Register("b")), (1, Move("a")), new], None, ""),
+        (vec![(1, Move("a")), (1, Move("b")), (2, Hearsay)], None, ""),
     ] {
         assert_eq!(play(&events, None), (told, dead.to_owned()), "{events:?}");
     }
@@ -98,5 +109,9 @@ fn a_member_asks_its_peers_first() {
     let ask: AskPeers = Arc::new(move |key| sender.send(key).unwrap());
     assert_eq!(play(&[new], Some(ask.clone())), (Some(13), "ab".to_owned()));
     assert_eq!(asked.try_iter().count(), 2);
+    assert_eq!(
+        play(&[new, (2, Event::Move("a")), (2, Event::Move("b"))], Some(ask.clone())),
+        (Some(3), "ab".to_owned())
+    );
     assert_eq!(play(&[new, (13, Event::Report("a"))], Some(ask)), (None, String::new()));
 }

@@ -63,14 +63,19 @@ fn each_case_has_its_own_beginning_and_timeout() {
 
 #[test]
 fn a_refusal_just_after_the_start_needs_a_second_signal() {
-    let early = Refusal { run_ms: 9_999, is_loopback: false, has_second_signal: false };
+    let early = Refusal { run_ms: 9_999, is_local: false, has_second_signal: false, is_restored: true, closed_ms: 0 };
+    let late = Refusal { run_ms: 10_000, ..early };
     let cases = [
-        (early, false),
-        (Refusal { run_ms: 10_000, ..early }, true),
-        (Refusal { is_loopback: true, ..early }, true),
-        (Refusal { has_second_signal: true, ..early }, true),
+        (early, Proof::Nothing),
+        (Refusal { is_restored: false, ..early }, Proof::Nothing),
+        (late, Proof::ClosedPort),
+        (Refusal { is_local: true, ..early }, Proof::ClosedPort),
+        (Refusal { has_second_signal: true, ..early }, Proof::ClosedPort),
+        (Refusal { closed_ms: 2_999, ..late }, Proof::ClosedPort),
+        (Refusal { closed_ms: 3_000, ..late }, Proof::EndedProcess),
+        (Refusal { is_restored: false, ..late }, Proof::EndedProcess),
     ];
-    for (refusal, counts) in cases {
-        assert_eq!(refusal.counts(), counts, "{refusal:?}");
+    for (refusal, proof) in cases {
+        assert_eq!(refusal.proof(), proof, "{refusal:?}");
     }
 }

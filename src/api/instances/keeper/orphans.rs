@@ -3,24 +3,26 @@
 //! Most clients return within seconds, and then nothing changes. Otherwise the module `health` lets the instance
 //! expire. This file ends an orphan for good, together with its override, in two cases:
 //!
-//! - Its port, which has accepted a connection before, refuses one. That proves the end of its process, unless the node
-//!   has just started ([`Refusal`]).
+//! - Its port, which has accepted a connection before, refuses one. [`Refusal`] says when that proves the end of its
+//!   process. The client of a restored instance may only be slow to return, so at first a refusal just hides that one.
 //! - It has been expired for the configured time. Only time in touch with all members counts, because the client may be
 //!   connected to a member that is out of reach.
 //!
 //! The member that had the connection does this. While it is out of reach, all others do. They also show the
 //! instance as unhealthy if that port stays silent, because its machine has probably died with the member.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 use foldhash::HashSet;
 
+use super::vacancy::Vacancy;
 use super::{Contacts, Intent, Keeper, Port, Probe, Retry, Task, address};
-use crate::model::command::Command;
+use crate::model::command::{Command, Presumption};
 use crate::model::fact::Stamp;
 use crate::model::parts::State;
 use crate::model::{Instance, InstanceKey};
-use crate::registry::life::{ADMISSION_MS, Case, Life, Refusal, life};
+use crate::registry::life::{ADMISSION_MS, Case, Life, Proof, Refusal, life};
 use crate::registry::{Lookup, Registry};
 
 /// The longest pause between two looks at an orphan, in ms.
@@ -35,11 +37,13 @@ pub(super) struct Admission {
     began_ms: u64,
     /// The ports for which a refusal has a second signal.
     signalled: HashSet<SocketAddr>,
+    /// The addresses of the node's network interfaces.
+    interfaces: Arc<[IpAddr]>,
 }
 
 impl Admission {
     pub(super) fn new(now_ms: u64) -> Self {
-        Self { began_ms: now_ms, signalled: HashSet::default() }
+        Self { began_ms: now_ms, signalled: HashSet::default(), interfaces: Arc::default() }
     }
 
     /// Notes that a port has accepted a probe, or that the client of an instance there has ended its connection.
@@ -49,17 +53,16 @@ impl Admission {
         }
     }
 
-    /// Returns what the probe of an orphan's port has proved.
-    pub(super) fn weigh(&mut self, address: SocketAddr, port: Port, now_ms: u64) -> Port {
-        if port == Port::Open {
-            self.note_signal(address, now_ms);
-        }
+    /// Returns what it proves that the port of `orphan` has refused a probe.
+    fn weigh(&self, address: SocketAddr, orphan: &Orphan, now_ms: u64) -> Proof {
         let refusal = Refusal {
             run_ms: now_ms.saturating_sub(self.began_ms),
-            is_loopback: address.ip().is_loopback(),
+            is_local: address.ip().is_loopback() || self.interfaces.contains(&address.ip()),
             has_second_signal: self.signalled.contains(&address),
+            is_restored: orphan.is_restored,
+            closed_ms: orphan.closed_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms)),
         };
-        if port == Port::Refused && !refusal.counts() { Port::Unknown } else { port }
+        refusal.proof()
     }
 
     pub(super) fn tidy(&mut self, now_ms: u64) {
@@ -79,11 +82,16 @@ pub(super) struct Orphan {
     open_at: Option<Stamp>,
     /// The stamp with which its port has been silent, and since when, in ms.
     silent: Option<(Stamp, u64)>,
+    /// Whether its client had not been heard in this run when the watch began.
+    is_restored: bool,
+    /// Since when its port has given nothing but refusals that count, in ms.
+    closed_since_ms: Option<u64>,
 }
 
 impl Orphan {
     pub(super) fn new(open_at: Option<Stamp>, now_ms: u64) -> Self {
-        Self { retry: Retry::begin(now_ms), unlisted: None, open_at, silent: None }
+        let retry = Retry::begin(now_ms);
+        Self { retry, unlisted: None, open_at, silent: None, is_restored: false, closed_since_ms: None }
     }
 
     /// Returns the command that lets the health of a lost member's client follow its `port`.
@@ -138,8 +146,17 @@ impl Keeper {
     /// Begins to watch these instances, unless a connection holds them.
     pub fn adopt(&mut self, keys: impl IntoIterator<Item = InstanceKey>, now_ms: u64) {
         for key in keys.into_iter().filter(|key| !self.holds.contains_key(key)) {
-            self.orphans.entry(key).or_insert(Orphan::new(None, now_ms));
+            self.orphans.entry(key).or_insert_with_key(|key| {
+                let Lookup { service, slot } = self.registry.look_up(key);
+                let is_heard = service.zip(slot).is_some_and(|(service, slot)| self.registry.is_heard(&service, &slot));
+                Orphan { is_restored: !is_heard, ..Orphan::new(None, now_ms) }
+            });
         }
+    }
+
+    /// Records the addresses of the node's network interfaces, which may come up after its start.
+    pub(crate) fn set_interfaces(&mut self, interfaces: Arc<[IpAddr]>) {
+        self.admission.interfaces = interfaces;
     }
 
     pub(super) fn watch_orphans(&mut self, now_ms: u64) {
@@ -187,21 +204,45 @@ impl Keeper {
         }
     }
 
-    pub(super) fn orphan_probed(&mut self, key: InstanceKey, seen: Stamp, port: Port, now_ms: u64) {
-        if port == Port::Open && self.orphans.contains_key(&key) {
-            self.note_open_orphan(&key, now_ms);
+    pub(super) fn orphan_probed(&mut self, Probe { key, address, .. }: Probe, seen: Stamp, port: Port, now_ms: u64) {
+        if port == Port::Open {
+            self.admission.note_signal(address, now_ms);
+            if self.orphans.contains_key(&key) {
+                self.note_open_orphan(&key, now_ms);
+            }
         }
         let Some(orphan) = self.orphans.get_mut(&key) else { return };
-        // Only a listed instance of this node's own client is urgent.
+        let proof = if port == Port::Refused { self.admission.weigh(address, orphan, now_ms) } else { Proof::Nothing };
+        orphan.closed_since_ms = if proof == Proof::Nothing { None } else { orphan.closed_since_ms.or(Some(now_ms)) };
+        // Only a listed instance of this node's own client is urgent, and a port that may open again.
         let node = self.registry.fact(&key).and_then(|known| Some(known.connected_client()?.node));
-        let is_urgent = orphan.unlisted.is_none() && node.is_some_and(|node| self.contacts.reaches(node).is_none());
+        let is_own = orphan.unlisted.is_none() && node.is_some_and(|node| self.contacts.reaches(node).is_none());
+        let is_urgent = is_own || proof == Proof::ClosedPort;
         orphan.retry.pause(now_ms, if is_urgent { LONGEST_PAUSE_MS } else { super::ROUND_MS });
-        if port == Port::Refused {
-            self.tasks.push(Task::Ask(key, Intent::Bury(seen)));
-        } else if node.is_some_and(|node| self.contacts.reaches(node) == Some(false)) {
-            let command = orphan.follow(&self.registry, (key, seen), port, now_ms);
-            self.tasks.extend(command.map(|command| Task::Run(command.into())));
+        match proof {
+            Proof::EndedProcess => self.tasks.push(Task::Ask(key, Intent::Bury(seen))),
+            Proof::ClosedPort => match self.registry.find(&key).map(|slot| slot.for_clients()) {
+                Some(Some(_)) => self.tasks.push(Task::Ask(key, Intent::Hide(seen))),
+                Some(None) => self.tasks.push(Task::Report(key)),
+                None => {}
+            },
+            Proof::Nothing if node.is_some_and(|node| self.contacts.reaches(node) == Some(false)) => {
+                let command = orphan.follow(&self.registry, (key, seen), port, now_ms);
+                self.tasks.extend(command.map(|command| Task::Run(command.into())));
+            }
+            Proof::Nothing => {}
         }
+    }
+
+    /// Returns the command that takes an orphan from callers, if its port is still closed and it still has this stamp.
+    pub(super) fn hide(&mut self, key: InstanceKey, seen: Stamp) -> Option<Command> {
+        self.orphans.get(&key)?.closed_since_ms?;
+        let slot = self.registry.find(&key)?;
+        slot.for_clients().filter(|known| known.version.stamp == seen)?;
+        let (service, ip, port) = (&*key.service.name, &*key.ip, key.port);
+        tracing::info!(service, ip, port, "a restored instance is presumed dead while its port is closed");
+        self.vacancies.entry(key.clone()).or_insert_with(|| Vacancy::of(&slot));
+        Some(Command::Presume { key, last_beat_ms: slot.last_beat_ms(), cause: Presumption::Silence })
     }
 
     /// Deletes old records of removed instances. In a cluster, the module `cluster` does that.
@@ -216,7 +257,7 @@ impl Keeper {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use std::ops::Range;
 
     use super::*;
     use crate::commit::direct;
@@ -250,38 +291,57 @@ mod tests {
         (1..100).filter(is_unhealthy).collect()
     }
 
-    /// Returns the second in which the restored instance at `ip` is buried. Its port is open until `open_until_ms`.
-    fn buried_in(ip: &str, open_until_ms: u64, does_client_return: bool) -> Option<u64> {
+    /// Restores an instance at `ip`, whose port is closed in the seconds `closed`. Returns what becomes of it when.
+    fn story(ip: &str, closed: &[Range<u64>], does_client_return: bool) -> String {
         let (registry, key) = (Arc::new(Registry::default()), key("g@@a", ip));
         let client = ConnectedClient { node: 0, return_ms: 15_000, is_reachable: true, registered: None };
         let instance = Instance { lifetime: Lifetime::Connection(Box::new(client)), ..Instance::default() };
         direct::restore(&registry, [instance_row(key.clone(), instance.clone())], 0);
-        let mut keeper = Keeper::new(registry, 60_000, 0);
+        let mut keeper = Keeper::new(registry.clone(), 60_000, 0);
+        keeper.set_interfaces([[10, 0, 0, 1].into()].into());
         keeper.adopt([key.clone()], 0);
         if does_client_return {
             keeper.open(1, ip.parse().unwrap());
-            keeper.register(1, key.service.clone(), vec![(key, instance)], Ok).unwrap();
+            keeper.register(1, key.service.clone(), vec![(key.clone(), instance)], Ok).unwrap();
             keeper.close(1, 0);
         }
-        for now_ms in (0..15_000).step_by(100) {
+        let mut story = Vec::new();
+        let mut before = "offered";
+        for now_ms in (0..20_000).step_by(100) {
+            let is_closed = closed.iter().any(|seconds| seconds.contains(&(now_ms / 1_000)));
             for task in keeper.tick(now_ms, &Contacts::default(), &|_| 0) {
+                let mut command = None;
                 match task {
-                    Task::Probe(probe) if now_ms < open_until_ms => keeper.probed(probe, Port::Open, now_ms),
-                    Task::Probe(probe) => keeper.probed(probe, Port::Refused, now_ms),
-                    Task::Ask(_, Intent::Bury(_)) => return Some(now_ms / 1_000),
+                    Task::Probe(probe) => {
+                        keeper.probed(probe, if is_closed { Port::Refused } else { Port::Open }, now_ms)
+                    }
+                    Task::Ask(key, intent) => command = keeper.answered(key, intent, false),
+                    Task::Run(run) => command = Some(*run),
                     _ => {}
                 }
+                command.map(|command| direct::carry_out(&registry, command, Stamp::default(), now_ms));
+            }
+            let state = registry.find(&key).map_or("ended", |slot| slot.for_clients().map_or("hidden", |_| "offered"));
+            if std::mem::replace(&mut before, state) != state {
+                story.push(format!("{state} {}", now_ms / 1_000));
             }
         }
-        None
+        story.join(", ")
     }
 
     #[test]
-    fn a_node_that_has_just_started_needs_more_than_a_refusal() {
-        assert_eq!(buried_in("10.0.0.9", 0, false), Some(10));
-        assert_eq!(buried_in("127.0.0.1", 0, false), Some(0));
-        assert_eq!(buried_in("10.0.0.9", 2_000, false), Some(2));
-        assert_eq!(buried_in("10.0.0.9", 0, true), Some(0));
+    fn a_refusal_hides_a_restored_instance_before_it_ends_it() {
+        let (remote, always) = ("10.0.0.9", 0..20);
+        for (ip, closed, does_client_return, expected) in [
+            (remote, vec![always.clone()], false, "hidden 10, ended 13"),
+            (remote, vec![0..9, 15..17], false, "hidden 15, offered 17"),
+            (remote, vec![2..4, 5..20], false, "hidden 2, offered 4, hidden 5, ended 8"),
+            ("127.0.0.1", vec![always.clone()], false, "hidden 0, ended 3"),
+            ("10.0.0.1", vec![always.clone()], false, "hidden 0, ended 3"),
+            (remote, vec![always.clone()], true, "ended 0"),
+        ] {
+            assert_eq!(story(ip, &closed, does_client_return), expected, "{ip} {closed:?}");
+        }
     }
 
     #[test]

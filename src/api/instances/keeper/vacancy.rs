@@ -1,10 +1,10 @@
 //! Keeps a dead machine's instance from callers when another application gets its address and port.
 //!
-//! An open port ends the presumption that a silence has caused, but the port may have a new tenant by then. So from the
-//! presumption until the client itself is heard, the instance has a *vacancy*. If an application registers another
+//! An open port ends the presumption that a silence or a refusal has caused, but it may have a new tenant by then. So from
+//! the presumption until the client itself is heard, the instance has a *vacancy*. If an application registers another
 //! service at its port during that time, the instance is presumed dead in the way that only its client can end.
 //!
-//! Unlike a takeover after a restart (`health::takeover`), this waits for nothing: the silence is the second signal.
+//! Unlike a takeover after a restart (`health::takeover`), this waits for nothing: the lost port is the second signal.
 
 use std::net::SocketAddr;
 
