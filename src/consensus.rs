@@ -97,7 +97,7 @@ pub(crate) use propose::Proposals;
 pub(crate) use state_machine::Apply;
 use state_machine::StateMachine;
 pub(crate) use state_machine::lacks_agreed_data;
-pub(crate) use stored::stored_group;
+pub(crate) use stored::{is_repaired, stored_group};
 use types::{Id, Raft};
 
 /// Folder of the Raft log inside the data folder. Nacos uses the same name.

@@ -61,6 +61,7 @@ pub(crate) use crate::consensus::{check_format, go_on_alone};
 use crate::error::{Error, Result};
 use crate::settings::Config;
 use crate::store;
+pub(crate) use cluster::check_members;
 
 /// A stop waits this long for work that can't be interrupted. A notification has 10 s for each of its two ways.
 pub(crate) const STOP_PATIENCE: Duration = Duration::from_secs(25);

@@ -96,6 +96,7 @@ use held::Held;
 use leases::Leases;
 use rows::Table;
 use spellings::Spellings;
+use unlisted::Peers;
 
 /// Hash tables with a smaller capacity than this never shrink, because that would save hardly any memory.
 const MIN_CAPACITY: usize = 128;
@@ -200,9 +201,22 @@ impl Registry {
         registry
     }
 
+    /// Creates the empty registry of a node that has gone on alone. It remembers what ends, because the lost members may
+    /// return with their old copies.
+    pub(crate) fn of_survivor() -> Self {
+        let registry = Self::default();
+        registry.unlisted.keep_for(Peers::Lost);
+        registry
+    }
+
     /// Whether this node is a member of a cluster.
     pub(crate) fn is_member(&self) -> bool {
-        self.unlisted.is_kept()
+        self.unlisted.peers() == Peers::Present
+    }
+
+    /// Whether another node may bring an older copy of an instance, so that removals and ends must be remembered.
+    pub(crate) fn may_merge(&self) -> bool {
+        self.unlisted.peers() != Peers::None
     }
 
     /// Whether this instance exists in a cluster without health checks. Only requests change its health then.

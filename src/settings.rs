@@ -55,7 +55,7 @@ use std::path::{Path, PathBuf};
 use auth::GuardSettings;
 pub(crate) use auth::{AuthSettings, Secret};
 use backup::BackupSettings;
-pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy};
+pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy, WAYS_OUT};
 pub(crate) use diff::{Diff, diff};
 pub use flags::Flags;
 use groups::{ApiSettings, CheckSettings, ProxySettings, ServerProperties, WaitSettings};
@@ -111,6 +111,8 @@ pub struct Config {
     pub members: Vec<Member>,
     /// Where the list of members comes from.
     pub(crate) named_by: NamedBy,
+    /// Which setting asks for a cluster, if one does although nothing names members.
+    pub(crate) unmet_cluster: Option<&'static str>,
     /// The HTTP server that the node asks for the members of the cluster. It is only used if `named_by` is
     /// [`NamedBy::AddressServer`].
     pub(crate) address_server: AddressServer,
@@ -203,7 +205,8 @@ impl Config {
         let backup = backup::read(&mut sources, &home)?;
         let has_peers = members.iter().any(|member| !member.is_own(ip.as_deref(), bind, port));
         let standalone = !has_peers && named_by != NamedBy::AddressServer;
-        warn_of_expectations(&mut sources, standalone, server.function_mode);
+        let expected = if standalone && named_by != NamedBy::Nobody { cluster::expected_by(&sources) } else { None };
+        warn_of_expectations(&mut sources, expected, server.function_mode);
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
         sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
         let (auth, guards) = AuthSettings::read(&mut sources, &data_dir)?;
@@ -222,6 +225,7 @@ impl Config {
             ip,
             function_mode: server.function_mode,
             standalone,
+            unmet_cluster: if members.is_empty() { expected } else { None },
             members,
             named_by,
             address_server,
@@ -317,9 +321,9 @@ fn address_server(sources: &mut Sources, context_path: &str) -> Result<AddressSe
 }
 
 /// Warns of settings that seem to ask for a cluster, or for a part of Nacos, if the node won't be that.
-fn warn_of_expectations(sources: &mut Sources, standalone: bool, function_mode: Option<&str>) {
-    if standalone && let Some(sign) = cluster::expected_by(sources) {
-        sources.warnings.push(format!("{sign}, but the node runs alone; NACOS_SERVERS names the members"));
+fn warn_of_expectations(sources: &mut Sources, cluster: Option<&str>, function_mode: Option<&str>) {
+    if let Some(sign) = cluster {
+        sources.warnings.push(format!("{sign}, but the node runs alone; {WAYS_OUT}"));
     }
     if let Some(mode) = function_mode {
         sources.warnings.push(format!("nacos.functionMode={mode} switches nothing off: nacre serves both parts"));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::accounts::{directory, lapse};
 use super::admit::callers;
+use super::configurations::unknown;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::{App, backups};
@@ -19,7 +20,7 @@ use crate::model::member::State;
 use crate::os::task::spawn_blocking;
 use crate::push::Push;
 use crate::registry::Registry;
-use crate::settings::JournalSettings;
+use crate::settings::{JournalSettings, WAYS_OUT};
 use crate::store::budget::{Fullness, NO_COMPACTION, with_advice};
 
 /// The texts are a trouble when they take this share of the quota, in percent.
@@ -29,7 +30,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 13] = [
+const TROUBLES: [(&str, u64, &str, Condition); 15] = [
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -60,6 +61,12 @@ const TROUBLES: [(&str, u64, &str, Condition); 13] = [
     }),
     ("doubt", 1, "data loss is no longer suspected", |app| {
         app.registry.configurations().doubt_us().map(|_| "configurations may have been lost".to_owned())
+    }),
+    (unknown::ALERT, 0, "no application has a configuration that the node lacks", |app| {
+        Some(of_node(app, &unknown::trouble(app)?))
+    }),
+    ("alone", 0, "the node no longer runs alone against its settings", |app| {
+        Some(of_node(app, &format!("{}, but the node runs alone; {WAYS_OUT}", app.unmet_cluster?)))
     }),
 ];
 

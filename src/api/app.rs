@@ -115,6 +115,8 @@ pub(crate) struct App {
     pub(crate) queue_len: usize,
     /// Whether `nacos.standalone` is set.
     pub(super) is_alone_on_purpose: bool,
+    /// Which setting asks for a cluster, if the node runs alone nevertheless.
+    pub(super) unmet_cluster: Option<&'static str>,
     pub(crate) v1_like: V1Like,
     /// The networks in which the ports of instances may be tried. An empty list allows all.
     pub(super) allowed_networks: Vec<IpNet>,
@@ -204,6 +206,7 @@ impl App {
             store_settings: config.store.clone(),
             queue_len: config.commit.queue_len,
             is_alone_on_purpose: config.named_by == NamedBy::Nobody,
+            unmet_cluster: if config.standalone { config.unmet_cluster } else { None },
             v1_like: config.api.v1_like,
             allowed_networks: config.checks.networks.clone(),
             interfaces: Interfaces::default(),

@@ -11,6 +11,7 @@
 //! - A node whose store was damaged *doubts* every key that has not changed since. The doubt is a row, so it stays with
 //!   the data in backups and when the node founds a cluster. It ends when a snapshot of the cluster replaces these
 //!   data, or when an operator says so.
+//! - No node tells a listener of a deletion that it doesn't know of (see `unknown`).
 
 pub(crate) mod browse;
 pub(crate) mod change_sets;
@@ -29,6 +30,7 @@ pub(crate) mod search;
 pub(crate) mod syntax;
 pub(crate) mod texts;
 pub(crate) mod transfer;
+pub(crate) mod unknown;
 pub(crate) mod variants;
 
 use std::net::IpAddr;
@@ -68,6 +70,7 @@ pub(crate) struct Shared {
     importing: Mutex<()>,
     /// Whether the node is waiting for the texts of `--preload`.
     awaits_preload: AtomicBool,
+    claims: unknown::Claims,
     unpacked: texts::Unpacked,
     workers: WorkQueue,
 }
@@ -83,6 +86,7 @@ impl Shared {
             storing: Mutex::default(),
             importing: Mutex::default(),
             awaits_preload: AtomicBool::new(false),
+            claims: unknown::Claims::default(),
             unpacked: texts::Unpacked::default(),
             workers: WorkQueue::new(spare_threads(), MAX_WAITING, "too many large texts at once, try again later"),
         }
@@ -148,18 +152,23 @@ fn find<T>(app: &App, admitted: &Admitted, key: &Key, look: impl Fn() -> Option<
 pub(crate) fn read(
     app: &App,
     (admitted, asker): (&Admitted, Asker<'_>),
+    own: unknown::Own<'_>,
     key: &Key,
     tag: Option<&str>,
     reader: impl Fn() -> Reader,
 ) -> Result<Option<Arc<Configuration>>> {
     let table = app.registry.configurations();
-    find(app, admitted, key, || match tag {
+    let found = find(app, admitted, key, || match tag {
         None => table.visible(key, &reader),
         Some(_) => {
             table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
         }
-    })
-    .inspect(|found| note_read(app, admitted, asker, key, found.is_some()))
+    })?;
+    if found.is_none() && tag.is_none() {
+        unknown::check_read(app, key, own)?;
+    }
+    note_read(app, admitted, asker, key, found.is_some());
+    Ok(found)
 }
 
 #[inline]

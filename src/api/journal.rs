@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use super::configurations::unknown;
 use super::namespaces::Sight;
 use super::{Admitted, App};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
@@ -29,6 +30,7 @@ pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool
         Kind::Configuration => Access::Configuration(Action::Read),
         Kind::Account => READ_ACCOUNTS,
         Kind::Namespace => return Sight::of(app, admitted).has(&subject.namespace),
+        Kind::Trouble if subject.name == unknown::ALERT => return Sight::of(app, admitted).has_all(),
         Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,
     };
     let Subject { namespace, group, name, .. } = subject;

@@ -7,6 +7,7 @@ use super::inventory::name_of;
 use super::{Admitted, App, configurations, current, journal, members, room, services};
 use crate::alarms::Node as _;
 use crate::auth::access::{Action, Names, READ};
+use crate::model::journal::{Kind, Subject};
 use crate::model::release;
 use crate::model::status::ServerStatus;
 use crate::wire::inventory::{Counts, Incident, Member, NodeAlert, Start, Status};
@@ -27,7 +28,7 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
         counts: count(app, admitted, namespace),
         last_start: last_start(app),
         incidents: open_incidents(app, admitted, namespace),
-        node_alerts: node_alerts(app),
+        node_alerts: node_alerts(app, admitted),
     }
 }
 
@@ -97,8 +98,9 @@ fn open_incidents(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Ve
     all.iter().map(describe).collect()
 }
 
-fn node_alerts(app: &App) -> Vec<NodeAlert> {
+fn node_alerts(app: &App, admitted: &Admitted) -> Vec<NodeAlert> {
     let mut open = app.alarms().troubles.lock().clone();
+    open.retain(|name, _| journal::may_see(app, admitted, &Subject::named(Kind::Trouble, name)));
     // The journal reports its own failure, so that is not among the troubles.
     if let Some(failure) = journal::condition(app).failure {
         open.insert("journal".into(), format!("the journal is kept in memory: {failure}"));

@@ -289,7 +289,7 @@ impl Outlook {
             },
             Name::Configuration(key) => {
                 let table = app.registry.configurations();
-                (table.current(key).is_some(), !table.doubts(key))
+                (table.current(key).is_some(), table.knows(key) && !table.doubts(key))
             }
         };
         match (exists, is_sure) {

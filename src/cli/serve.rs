@@ -161,6 +161,7 @@ fn configure(flags: Flags, start: &StartFlags) -> Result<(Flags, Config, Logging
     let flags = start.complete(flags, settings::environment())?;
     let mut config = Config::load(&flags, settings::environment())?;
     node::access::complete(&mut config)?;
+    node::check_members(&config)?;
     if flags.check_config {
         node::access::check_list(&config)?;
     }

@@ -41,7 +41,7 @@ pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, updater: Option<u32>,
         // The instance has expired because its heartbeats stopped. Another node may have received a later heartbeat,
         // and then the instance comes back. So a member of a cluster keeps the properties of the instance.
         // The override of a connected client outlasts the expiry on every node.
-        let is_kept = |known: &Instance| registry.is_member() || known.connected_client().is_some();
+        let is_kept = |known: &Instance| registry.may_merge() || known.connected_client().is_some();
         let expired = known.filter(|known| instance.is_none() && is_kept(known));
         *instance = expired.map(|known| Arc::new(Instance { version: before.flipped(), ..(*known).clone() }));
         return true;
@@ -60,7 +60,7 @@ pub(super) fn stamp(step: &mut Step, stamp: Option<Stamp>, updater: Option<u32>,
             Arc::make_mut(instance).version = Version::of_client(stamp);
         }
         Some(instance) => Arc::make_mut(instance).version = Version::new(stamp),
-        None if registry.is_member() => *instance = Some(Arc::new(Instance::tombstone(Version::new(stamp)))),
+        None if registry.may_merge() => *instance = Some(Arc::new(Instance::tombstone(Version::new(stamp)))),
         None => {}
     }
     true

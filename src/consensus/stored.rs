@@ -1,10 +1,11 @@
-//! Reads from a data folder which members its Raft group had, before the node starts.
+//! Reads from a data folder which members its Raft group had, and whether it has replaced another one, before the node starts.
 
 use std::path::Path;
 
 use openraft::EntryPayload;
 
-use super::log::{ID, record};
+use super::group::Lineage;
+use super::log::{ID, LINEAGE, record};
 use super::snapshot::Meta;
 use super::types::{Entry, Id};
 use crate::store::datadir::DataDir;
@@ -28,4 +29,10 @@ pub(crate) fn stored_group(data: &Path) -> Option<(String, Vec<String>)> {
         Some(serde_json::from_slice::<Meta>(&head).ok()?.last_membership.membership().clone())
     })?;
     Some((group.get_node(&id)?.addr.clone(), group.nodes().map(|(_, node)| node.addr.clone()).collect()))
+}
+
+/// Whether the stored group has come from [`go_on_alone`](super::go_on_alone), so that lost members may return.
+pub(crate) fn is_repaired(data: &Path) -> bool {
+    let lineage = raft_log::peek(&data.join(super::FOLDER)).ok().and_then(|content| record(&content, LINEAGE).ok()?);
+    lineage.is_some_and(|Lineage(groups)| groups.len() > 1)
 }

@@ -12,6 +12,7 @@ use crate::api::Admitted;
 use crate::api::configurations::listen::{self, Cached};
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
+use crate::api::configurations::unknown::Own;
 use crate::api::configurations::{may, read, variants};
 use crate::api::current::Standing;
 use crate::api::kit::recovery;
@@ -96,7 +97,9 @@ impl Grpc {
     async fn query_text(&self, call: Call<'_>) -> Result<Message> {
         let (key, client) = (call.key()?, call.client);
         let tag = call.request.tag();
-        let found = read(&self.app, (&call.admitted, call.client.asker()), &key, tag, || call.reader())?;
+        let listener = client.listener();
+        let own = Own::Connection(listener.as_deref());
+        let found = read(&self.app, (&call.admitted, call.client.asker()), own, &key, tag, || call.reader())?;
         // What a client reads for a tag says nothing about the text that it listens to.
         let note_read = |md5: &str| {
             recovery::note_answer(&self.app, || Subject::listener(&key));
@@ -109,7 +112,7 @@ impl Grpc {
         let md5 = found.content.text.md5.hex();
         if call.admitted.standing() != Standing::Current {
             let was_notified = call.payload.header("notify") == Some("true");
-            listen::check_no_way_back(&call.admitted, client.listener().as_deref(), was_notified, (&key, &md5))?;
+            listen::check_no_way_back(&call.admitted, listener.as_deref(), was_notified, (&key, &md5))?;
         }
         let form = Form::Json(Envelope::default());
         let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;

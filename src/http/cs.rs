@@ -22,6 +22,7 @@ use super::proxied::{self, FORWARDED_FOR};
 use super::reply::Reply;
 use crate::api::configurations::publish::{self, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
+use crate::api::configurations::unknown::Own;
 use crate::api::misses::Asker;
 use crate::api::{App, configurations};
 use crate::error::{Error, Result};
@@ -158,9 +159,11 @@ pub(super) fn read_then(
         return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
     }
     let (tag, reader, name) = (tag.map(str::to_owned), reader(call), call.asker().app.to_owned());
+    let agent = call.agent_text().to_owned();
     wait(call, |app, by| async move {
         let caller = (&by.admitted, Asker { address: by.peer, app: &name });
-        Ok(Step::Answer(match configurations::read(&app, caller, &key, tag.as_deref(), || reader.clone())? {
+        let own = Own::Polls { address: reader.address, agent: &agent };
+        Ok(Step::Answer(match configurations::read(&app, caller, own, &key, tag.as_deref(), || reader.clone())? {
             Some(found) => answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?),
             None => missing(),
         }))

@@ -13,26 +13,48 @@ use crate::cluster::members::Members;
 use crate::cluster::peer::{PeerOptions, Peers};
 use crate::cluster::{Cluster, Parts};
 use crate::commit::Commit;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::health::IsOwner;
 use crate::model::Durability;
 use crate::model::clock::AwakeClock;
 use crate::model::member::Member;
 use crate::os::task::erased;
 use crate::registry::Registry;
-use crate::settings::{self, Config, NamedBy};
+use crate::settings::{self, Config, NamedBy, WAYS_OUT};
 use crate::store::RestoreReport;
+use crate::store::datadir::DataDir;
 
 /// Before a starting node accepts clients, it compares its data with another member. It checks at this interval whether
 /// the comparison is finished.
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Fails if a node without a store is meant for a cluster, and knows no members. Each replica would otherwise become a
+/// registry of its own. A node with a store goes on, because clients depend on it.
+pub(crate) fn check_members(config: &Config) -> Result<()> {
+    let has_store = || config.store.durability != Durability::Off && DataDir::at(&config.data_dir).has_store();
+    match config.unmet_cluster {
+        Some(sign) if !has_store() => Err(Error::Setup(format!("{sign}, but nothing names its members; {WAYS_OUT}"))),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Creates the empty registry, which remembers removals if the node has peers, or former ones that may return.
+pub(super) fn new_registry(config: &Config) -> Registry {
+    if !config.standalone {
+        Registry::of_member()
+    } else if config.store.durability != Durability::Off && crate::consensus::is_repaired(&config.data_dir) {
+        Registry::of_survivor()
+    } else {
+        Registry::default()
+    }
+}
 
 /// Finds the members of the cluster and this node's address among them. `port` is the port on which this node listens.
 /// If neither its list nor its stored group has another member, `config.standalone` is set, and the node runs alone until
 /// it is restarted.
 ///
 /// # Errors
-/// [`Error::Setup`](crate::error::Error::Setup) when an address server is configured and returns no member list.
+/// [`Error::Setup`] when an address server is configured and returns no member list.
 pub(super) async fn find_members(config: &mut Config, port: u16) -> Result<Arc<Members>> {
     lookup::ask_at_start(config).await?;
     let mut found = address::find(config, port).await;
@@ -107,7 +129,7 @@ pub(super) struct SharedState {
 /// Prepares the replication of ephemeral instances. Returns `None` when this node runs alone.
 ///
 /// # Errors
-/// [`Error::Setup`](crate::error::Error::Setup) when an HTTP header can't contain
+/// [`Error::Setup`] when an HTTP header can't contain
 /// the address of this node or the configured server identity.
 pub(super) fn prepare(
     config: &Config,

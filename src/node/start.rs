@@ -77,6 +77,7 @@ impl Parts {
         let process = ProcessMeter::start();
         let started_ms = wall_now_ms();
         access::complete(&mut config)?;
+        cluster::check_members(&config)?;
         let sockets = Sockets::bind(&config)?;
         let port = listener::port(&sockets.http).unwrap_or(config.port);
         let members = self.runtime.block_on(cluster::find_members(&mut config, port))?;
@@ -120,7 +121,7 @@ impl Parts {
         progress: Box<dyn Fn(Progress)>,
     ) -> Result<Restored> {
         let clock = AwakeClock::starting_at(AWAKE_START_MS);
-        let registry = Arc::new(if config.standalone { Registry::default() } else { Registry::of_member() });
+        let registry = Arc::new(cluster::new_registry(config));
         let audience = Audience {
             health: Inbox::default(),
             push: Push::new(clock.clone(), config.push_allow_client_ip.clone()),

@@ -230,6 +230,13 @@ impl Listeners {
         self.index.lock().of_key.values().map(BTreeMap::len).sum()
     }
 
+    /// Whether `is_wanted` returns true for a listener of `key`, given the MD5 that it has.
+    pub(crate) fn any(&self, key: &Key, is_wanted: impl Fn(&Identity, &str) -> bool) -> bool {
+        let index = self.index.lock();
+        let mut listeners = index.of_key.get(key).into_iter().flat_map(BTreeMap::values);
+        listeners.any(|listener| listener.has(key, |md5| is_wanted(&listener.identity, md5)))
+    }
+
     /// Returns what `describe` says about each listener of one key or of all keys, given the MD5 that it has.
     pub(crate) fn describe<T>(
         &self,
@@ -252,6 +259,13 @@ impl Listeners {
             }
         }
         described
+    }
+}
+
+impl Shared {
+    fn has(&self, key: &Key, is_wanted: impl Fn(&str) -> bool) -> bool {
+        let state = self.state.lock();
+        Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|md5| is_wanted(md5))
     }
 }
 
@@ -345,10 +359,9 @@ impl Listener {
         }
     }
 
-    /// Whether the client listens to `key`, and has another text than that with this MD5.
-    pub(crate) fn has_other(&self, key: &Key, md5: &str) -> bool {
-        let state = self.shared.state.lock();
-        Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|cached| **cached != *md5)
+    /// Whether the client listens to `key`, and `is_wanted` returns true for the MD5 that it has.
+    pub(crate) fn has(&self, key: &Key, is_wanted: impl Fn(&str) -> bool) -> bool {
+        self.shared.has(key, is_wanted)
     }
 
     /// Takes the next key that has changed.

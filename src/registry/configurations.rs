@@ -18,8 +18,8 @@ use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::configuration::variant::{BETA, Reader, Rule};
 use crate::model::configuration::{
-    ChangeSet, Condition, Configuration, Content, Draft, Key, NumberedPiece, Piece, Record, RecordKey, Revision, Text,
-    TextId,
+    ChangeSet, Condition, Configuration, Content, Draft, Key, NumberedPiece, Operation, Piece, Record, RecordKey,
+    Revision, Text, TextId,
 };
 use texts::{Pointer, Texts};
 
@@ -47,6 +47,7 @@ struct Tables {
     doubt_us: Option<u64>,
     change_sets: BTreeMap<u64, Arc<ChangeSet>>,
     is_used: bool,
+    traces: removed::Traces,
 }
 
 /// Everything that belongs to one key.
@@ -367,6 +368,9 @@ impl Tables {
         });
         let [old, new] = [&old, &new].map(|one| one.as_ref().map(|one| &one.content));
         self.count(&key, Pointer::Readable, old, new);
+        if new.is_none() && old.is_some_and(|ended| !ended.has_history()) {
+            self.traces.note(&key);
+        }
         let count = if name == BETA { &mut self.betas } else { &mut self.variants };
         *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
         (old != new).then_some(key)
@@ -401,6 +405,10 @@ impl Tables {
             }
             old
         });
+        if old.as_ref().is_some_and(|(_, gone)| gone.operation == Operation::Remove) && !self.entries.contains_key(&key)
+        {
+            self.traces.note(&key);
+        }
         let old = old.as_ref().map(|(_, revision)| &revision.content);
         self.count(&key, Pointer::History, old, new.as_ref().map(|revision| &revision.content));
         if new.is_some() {

@@ -7,12 +7,12 @@
 //!
 //! A node that runs alone only remembers the instances of connected clients. Their overrides outlast an expiry, and an
 //! update must not create them anew. For the latter, one ended instance of each service is enough, so the others go soon.
+//! After a repair of its cluster, it remembers as much as a member, and until the lost members can have learned of it.
 //!
 //! The records have limits in memory and on the disk. Beyond them, those with the least [`Need`] go first, and among them the oldest.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use foldhash::HashMap;
 use parking_lot::RwLock;
@@ -41,9 +41,17 @@ const TEXT_BYTES: usize = 24;
 /// The removed and expired instances that this node remembers.
 #[derive(Default)]
 pub struct Unlisted {
-    /// Whether this node remembers removed instances. Only members of a cluster do.
-    is_kept: AtomicBool,
+    peers: OnceLock<Peers>,
     state: RwLock<State>,
+}
+
+/// For whom a node remembers removed instances.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Peers {
+    None,
+    /// The node runs alone after a repair, and the other members may return at any time.
+    Lost,
+    Present,
 }
 
 /// What a record is still needed for, from the least to the most important.
@@ -88,12 +96,15 @@ impl Unlisted {
     /// Begins to remember removed and expired instances. A member of a cluster calls this before it reads its registry
     /// from the disk.
     pub fn keep(&self) {
-        self.is_kept.store(true, Ordering::Relaxed);
+        self.keep_for(Peers::Present);
     }
 
-    /// Whether this node remembers removed and expired instances, which it does as a member of a cluster.
-    pub(crate) fn is_kept(&self) -> bool {
-        self.is_kept.load(Ordering::Relaxed)
+    pub(super) fn keep_for(&self, peers: Peers) {
+        self.peers.get_or_init(|| peers);
+    }
+
+    pub(super) fn peers(&self) -> Peers {
+        self.peers.get().copied().unwrap_or(Peers::None)
     }
 
     /// Number of removed and expired instances that are remembered.
@@ -141,7 +152,8 @@ impl Unlisted {
             bytes <= MAX_BYTES
                 && state.max_disk_bytes.is_none_or(|max| bytes - count * (RECORD_BYTES - ROW_BYTES) <= max)
         };
-        for (queue, keep_ms) in state.queues.iter().zip([PASSING_MS, KEEP_MS, KEEP_MS]) {
+        let long_ms = if self.peers() == Peers::Lost { u64::MAX } else { KEEP_MS };
+        for (queue, keep_ms) in state.queues.iter().zip([PASSING_MS, long_ms, long_ms]) {
             for (since_ms, key) in queue {
                 let stays = fits(bytes, count - overdue.len()) && now_ms.saturating_sub(*since_ms) <= keep_ms;
                 if overdue.len() == max || stays {
@@ -160,10 +172,10 @@ impl Unlisted {
         let mut state = self.state.write();
         state.remove(&key);
         let need = match instance.state() {
-            None if !self.is_kept() => return,
+            None if self.peers() == Peers::None => return,
             Some(parts::State::Hidden) => Need::Override,
             Some(parts::State::Registered) if !instance.overridden().is_empty() => Need::Override,
-            Some(parts::State::Ended) if !self.is_kept() => {
+            Some(parts::State::Ended) if self.peers() == Peers::None => {
                 state.succeed_last_ended(&key);
                 Need::Absence
             }
@@ -304,7 +316,7 @@ mod tests {
         for (is_member, services, most) in [(false, 10, 12_210), (false, u64::MAX, 56_000), (true, 10, 56_000)] {
             let unlisted = Unlisted::default();
             let ended = ended();
-            unlisted.is_kept.store(is_member, Ordering::Relaxed);
+            unlisted.keep_for(if is_member { Peers::Present } else { Peers::None });
             let mut counts = Vec::new();
             for second in 0..360 {
                 for number in second * 200..(second + 1) * 200 {

@@ -12,6 +12,8 @@ use crate::error::Result;
 
 /// The property that lists the members of the cluster.
 pub(crate) const MEMBERS_KEY: &str = "nacos.member.list";
+/// What an operator can do if the settings ask for a cluster, and name no members.
+pub(crate) const WAYS_OUT: &str = "name the members in NACOS_SERVERS, or set MODE=standalone";
 
 settings! {
     /// How the members of the cluster send their data to each other, and when a member counts as down (`spec/distro.md`
@@ -163,15 +165,17 @@ pub(super) fn members(sources: &mut Sources, home: &Path) -> Result<(Vec<Member>
     Ok((in_file, NamedBy::File))
 }
 
-/// Says which variables of Nacos' image ask for a cluster without naming its members. The Helm chart of Nacos sets no
-/// `MODE` for one, but the name of a Service, in which a plugin of that image looks for them.
+/// Says which variable of Nacos' image asks for a cluster, if one does. The Helm chart of Nacos sets no `MODE` for one, but
+/// the number of replicas and the name of a Service, in which a plugin of that image looks for the members.
 pub(super) fn expected_by(sources: &Sources) -> Option<&'static str> {
     let is_set = |name| sources.variable(name).is_some();
-    match sources.variable("MODE") {
-        Some("cluster") => Some("MODE=cluster"),
-        None if is_set("SERVICE_NAME") && (is_set("DOMAIN_NAME") || is_set("POD_NAMESPACE")) => {
-            Some("SERVICE_NAME is set as for a cluster of Nacos")
-        }
+    let replicas = sources.variable("NACOS_REPLICAS").and_then(|text| text.trim().parse::<u32>().ok());
+    let has_service = is_set("SERVICE_NAME") && (is_set("DOMAIN_NAME") || is_set("POD_NAMESPACE"));
+    match (replicas, sources.variable("MODE")) {
+        (Some(1), _) => None,
+        (Some(2..), _) => Some("NACOS_REPLICAS asks for a cluster"),
+        (_, Some(mode)) if mode.trim().eq_ignore_ascii_case("cluster") => Some("MODE=cluster asks for a cluster"),
+        (_, None) if has_service => Some("SERVICE_NAME asks for a cluster"),
         _ => None,
     }
 }

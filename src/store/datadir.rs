@@ -180,6 +180,11 @@ impl DataDir {
         found
     }
 
+    /// Whether the folder has a log of any format, or what is left of one.
+    pub(crate) fn has_store(&self) -> bool {
+        [layout::CURRENT, layout::GENERATION, layout::TAIL].into_iter().any(|name| !self.find(name).is_empty())
+    }
+
     /// Returns the existing names that count for `size`.
     pub(crate) fn counting_for(&self, size: Size) -> impl Iterator<Item = Name> {
         TABLE.iter().filter(move |kind| kind.size == size).flat_map(|kind| self.find(kind.name))

@@ -228,10 +228,7 @@ fn the_variables_of_the_image_work() {
     assert!(load("nacos.member.list=a,b", &[("MODE", "standalone")]).unwrap().standalone);
     assert_warns(&load("", &[("MODE", "cluster")]).unwrap(), &["runs alone"]);
     let chart = [("SERVICE_NAME", "nacos-hs"), ("DOMAIN_NAME", "cluster.local"), ("POD_NAMESPACE", "default")];
-    assert_warns(
-        &load("", &chart).unwrap(),
-        &["SERVICE_NAME is set as for a cluster of Nacos, but the node runs alone"],
-    );
+    assert_warns(&load("", &chart).unwrap(), &["SERVICE_NAME asks for a cluster, but the node runs alone"]);
     assert_warns(&load("", &chart[..1]).unwrap(), &[]);
     for meant in [("MODE", "standalone"), ("NACOS_SERVERS", "a:1 b:2")] {
         assert!(

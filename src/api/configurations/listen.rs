@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{check_serving, require};
+use super::{check_serving, require, unknown};
 use crate::api::current::{self, Standing};
 use crate::api::kit::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
@@ -89,7 +89,13 @@ fn outdated<'h>(
             let had_current = || had(None) || table.current(&watch.key).is_some_and(|one| one.content.text.md5.is(md5));
             !table.doubts(&watch.key) || md5.is_empty() || had(variant) || variant.is_some() && had_current()
         }
-        None => !md5.is_empty() && !table.doubts(&watch.key),
+        None if md5.is_empty() || table.doubts(&watch.key) => false,
+        // A member that is not current may only lack the key, so it sends the client away.
+        None if table.knows(&watch.key) || standing != Standing::Current => true,
+        None => {
+            unknown::note(app, &watch.key, md5);
+            false
+        }
     };
     let outdated: Vec<Watch> = cached.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
     // After an error the client asks again, maybe another member.
@@ -104,7 +110,7 @@ pub(crate) fn check_no_way_back(
     was_notified: bool,
     (key, md5): (&Key, &str),
 ) -> Result<()> {
-    let may_have_other = was_notified || listener.is_some_and(|listener| listener.has_other(key, md5));
+    let may_have_other = was_notified || listener.is_some_and(|listener| listener.has(key, |cached| cached != md5));
     if may_have_other { admitted.require_current() } else { Ok(()) }
 }
 

@@ -20,7 +20,7 @@ fn known(registry: &Registry, key: &InstanceKey) -> Option<Parts> {
 }
 
 fn assemble(registry: &Registry, mut parts: Parts) -> Instance {
-    if !registry.is_member() {
+    if !registry.may_merge() {
         parts.over.forget_history();
     }
     parts.into_instance()
@@ -139,7 +139,7 @@ pub(super) fn deregister(registry: &Registry, key: &InstanceKey, stamp: Stamp) -
         return Some(step);
     }
     // Another member may know a registration that hasn't arrived here yet.
-    let may_exist = registry.is_member() && registry.find(key).is_none();
+    let may_exist = registry.may_merge() && registry.find(key).is_none();
     let nobody = ConnectedClient { node: 0, return_ms: 0, is_reachable: false, registered: None };
     let unknown = || may_exist.then(|| Parts::new(Entry::of(&Instance::default()), nobody));
     Some(put_stamped(registry, key, known(registry, key).or_else(unknown)?.removed(State::Ended)))

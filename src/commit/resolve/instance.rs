@@ -206,7 +206,7 @@ fn remove_unconnected(registry: &Registry, key: &InstanceKey, found: Lookup) -> 
     }
     // This node doesn't know the instance, but another node may. So store a tombstone, a row that says that the
     // instance was removed. The other node will receive this row.
-    if key.ephemeral && registry.is_member() && is_cluster_name(&key.cluster) {
+    if key.ephemeral && registry.may_merge() && is_cluster_name(&key.cluster) {
         steps.push(Step::remove(key.clone(), Lookup::default()));
     }
     Resolved::steps(steps)

@@ -143,6 +143,17 @@ const NODE: Table = &[
     ),
     ("the node no longer refuses other machines", "节点已不再拒绝其他机器"),
     ("configurations may have been lost", "配置可能已丢失"),
+    (
+        "applications have configurations that this node lacks, such as {}; it may have started on the wrong data \
+         directory, or lost its volume",
+        "应用持有本节点缺少的配置，例如 {}；节点可能使用了错误的数据目录，或丢失了存储卷",
+    ),
+    ("no application has a configuration that the node lacks", "已没有应用持有本节点缺少的配置"),
+    (
+        "{} asks for a cluster, but the node runs alone; name the members in {}, or set {}",
+        "{} 要求以集群运行，但节点正在单机运行；请在 {} 中列出成员，或设置 {}",
+    ),
+    ("the node no longer runs alone against its settings", "节点的运行方式已与设置一致"),
     ("the node is ready again", "节点已恢复就绪"),
     ("the cluster has a leader again", "集群已重新选出主节点"),
     ("all members answer again", "所有节点均已恢复响应"),
@@ -186,6 +197,8 @@ const NAMES: Table = &[
     ("authentication", "鉴权"),
     ("quota", "配额"),
     ("doubt", "疑似数据丢失"),
+    ("unknown-configurations", "未知配置"),
+    ("alone", "单机运行"),
     ("store", "存储"),
     ("journal", "事件记录"),
     ("history", "历史版本"),

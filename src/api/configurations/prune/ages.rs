@@ -37,7 +37,8 @@ impl Ages {
         Self { dir: dir.as_deref().map(DataDir::at), ages: None, counted_s: 0, stored: (0, 0) }
     }
 
-    /// Counts on to the `run_time`, and returns the entries that are `days` old. This visits the whole history.
+    /// Counts on to the `run_time`, and returns the entries that are `days` old. A deletion stays for at least a day,
+    /// because listeners only hear of one that the node knows. This visits the whole history.
     pub(super) fn overdue(
         &mut self,
         table: &Configurations,
@@ -60,7 +61,7 @@ impl Ages {
             let age_s = found.map_or(0, |(_, age_s)| age_s.saturating_add(passed_s));
             ages.push((hash, age_s));
             // An import can bring earlier entries later, and the history of a key must get no hole.
-            if age_s < days * DAY_S {
+            if age_s < days * DAY_S || (age_s < DAY_S && table.is_deletion(key, *number)) {
                 kept_keys.insert(id);
             }
             !kept_keys.contains(&id)
