@@ -13,7 +13,9 @@ const DEFERRAL_MS: u64 = 4_000;
 
 /// A node probes a port within this many ms.
 pub(crate) const PROBE_MS: u64 = 1_000;
-/// What a node has observed for this many ms outlasts its process.
+/// The port of a restored instance has to refuse for this many ms before its record goes.
+const CLOSED_MS: u64 = 3_000;
+/// A removal that a node has made for this many ms outlasts its process.
 pub(crate) const SETTLED_MS: u64 = 2_000;
 
 /// An act other than a read.
@@ -79,10 +81,17 @@ impl<'h> Case<'h> {
             return None;
         }
         let timeline = &self.network.nodes[0];
-        let seen = Span::new(died_ms, death.span.to + PROBE_MS + SETTLED_MS + self.history.slack_ms);
+        let seen = Span::new(died_ms, death.span.to + self.ending_ms(0, died_ms) + SETTLED_MS + self.history.slack_ms);
         let is_reopened = self.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(seen));
         let was_there = !self.existence(0, Span::new(died_ms - 1, died_ms - 1)).contains(&false);
         (was_there && !is_reopened && timeline.serves(seen) && !timeline.is_full(seen)).then_some(seen)
+    }
+
+    /// Returns how many ms the process that runs on a node at `at_ms` needs to end an instance whose port is closed.
+    pub(crate) fn ending_ms(&self, node: usize, at_ms: u64) -> u64 {
+        let run = self.network.nodes[node].run_at(at_ms);
+        let is_restored = !self.signs().any(|sign| sign.node == node && run.contains(sign.span));
+        PROBE_MS + if is_restored { CLOSED_MS + PROBE_MS } else { 0 }
     }
 
     /// Whether a node has had the time to find the port open, and to store that, before `until_ms`.
@@ -126,8 +135,7 @@ impl<'h> Case<'h> {
     pub(crate) fn renewals(&self, span: Span) -> impl DoubleEndedIterator<Item = &Deed<'h>> {
         self.deeds.iter().filter(move |deed| match deed.act {
             _ if deed.span.from > span.to => false,
-            Act::Update(..) => !self.is_connected(),
-            Act::Takeover(_) | Act::Launched => false,
+            Act::Update(..) | Act::Takeover(_) | Act::Launched | Act::Reloaded => false,
             Act::Reachable => self.is_probed(),
             _ => true,
         })
@@ -141,6 +149,18 @@ impl<'h> Case<'h> {
         self.deeds.iter().filter(is_dark).map(|dark| {
             let end = self.deeds.iter().find(|deed| *deed.act == Act::Reachable && deed.span.to >= dark.span.to);
             Span::new(dark.span.from, end.map_or(u64::MAX, |end| end.span.to))
+        })
+    }
+
+    /// Returns the times in which the port of a client was closed, and after which it has been open again.
+    pub(crate) fn closures(&self) -> impl Iterator<Item = Span> {
+        self.deeds.iter().filter_map(|deed| match deed.act {
+            Act::Reloaded => Some(deed.span),
+            Act::Died => {
+                let launch = self.deeds.iter().find(|one| *one.act == Act::Launched && one.span.to >= deed.span.to)?;
+                Some(Span::new(deed.span.from, launch.span.to))
+            }
+            _ => None,
         })
     }
 

@@ -87,6 +87,8 @@ pub(crate) enum Fault {
     /// The other machines reject the connections of the node, as a network policy does that doesn't know it yet.
     Reject,
     Admit,
+    /// A client registers and dies, and an operator updates its instance. The span ends when that is unhealthy.
+    Faint,
     /// An operator writes this list of members on the node's machine.
     List(Group),
     /// An operator runs `nacre store go-on-alone`.
@@ -261,6 +263,8 @@ pub(crate) enum Act {
     Reachable,
     /// A new process has opened the port.
     Launched,
+    /// The living process has had its port closed during this span.
+    Reloaded,
     /// Another service registers the address of the instance.
     Takeover(Answer),
     /// A second gRPC client, the *guest*, has sent the same registration, or is still connected after that.
@@ -293,6 +297,8 @@ pub(crate) struct Event {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub(crate) kind: Kind,
+    /// The instances of one namespace belong to one service.
+    pub(crate) namespace: String,
     /// The health with which its client registers it.
     pub(crate) is_healthy: bool,
     pub(crate) events: Vec<Event>,
@@ -370,7 +376,7 @@ impl History {
             lines.extend(node.faults.iter().map(|(span, fault)| (*span, format!("node {number} == {fault:?}"))));
         }
         if let Some(number) = subject {
-            let Subject { kind, is_healthy, events } = &self.subjects[number];
+            let Subject { kind, is_healthy, events, .. } = &self.subjects[number];
             writeln!(text, "  subject {number}: {kind:?}, registered as healthy: {is_healthy}").unwrap();
             for (at, Event { span, node, act }) in events.iter().enumerate() {
                 if span.to == until_ms || self.is_news(&events[..at], &events[at]) {

@@ -1,7 +1,7 @@
 //! Checks a history against the rules in `tests/README.md`. The judge is a pure function, and knows nothing of
 //! nacre's insides. Every exception that it grants must be among those rules.
 
-use std::fmt;
+use std::{fmt, ptr};
 
 use crate::case::{Case, Deed, PROBE_MS, SETTLED_MS};
 use crate::episodes::MEMBERS;
@@ -21,7 +21,7 @@ const PUSH_MS: u64 = 3_000;
 const GRACE_MS: u64 = 1_200;
 /// A node answers within this many ms, after which the Java client gives a request up.
 const ANSWER_MS: u64 = 3_000;
-/// A restored instance is presumed dead this many ms after a takeover.
+/// A restored instance is presumed dead this many ms after a takeover, or as soon as its service has a new address.
 const TAKEOVER_MS: u64 = 10_000;
 /// A node ends a connection that has been silent for this many ms. It looks once a second.
 const SILENCE_MS: u64 = 25_000;
@@ -105,9 +105,20 @@ pub(crate) fn judge(history: &History) -> Vec<Breach> {
             let breach = |(rule, why)| Breach { rule, subject: Some(number), at_ms, why: place + why };
             breaches.extend(check.err().map(breach));
         };
+        let is_neighbour = |other: &&Case<'_>| {
+            other.subject.namespace == subject.namespace && other.subject.kind.is_instance() && !ptr::eq(*other, case)
+        };
+        let neighbours: Vec<_> = cases.iter().filter(is_neighbour).collect();
         for node in network.all() {
-            let mut trial =
-                Trial { case, node, timeline: &network.nodes[node], absences: Vec::new(), texts: Vec::new() };
+            let mut trial = Trial {
+                case,
+                neighbours: &neighbours,
+                node,
+                timeline: &network.nodes[node],
+                absences: Vec::new(),
+                last_unhealthy: None,
+                texts: Vec::new(),
+            };
             for Event { span, act, .. } in subject.events.iter().filter(|event| event.node == node) {
                 note(span.to, format!("node {node}: "), trial.check(*span, act));
                 note(span.to, format!("node {node}: "), trial.is_answered(*span, act));
@@ -140,10 +151,14 @@ fn ends_alike(history: &History, network: &Network<'_>, Subject { kind, events, 
 /// The judge's work on what one node has answered about one subject.
 struct Trial<'h> {
     case: &'h Case<'h>,
+    /// The other instances of its service.
+    neighbours: &'h [&'h Case<'h>],
     node: usize,
     timeline: &'h Timeline<'h>,
     /// The reads so far that have shown the subject as removed or presumed dead.
     absences: Vec<(Span, View)>,
+    /// The latest query that has shown it as unhealthy.
+    last_unhealthy: Option<Span>,
     /// The versions of a configuration that listeners have had so far.
     texts: Vec<(Span, View, u32)>,
 }
@@ -248,12 +263,13 @@ impl Trial<'_> {
             let is_back =
                 if case.network.is_cluster() { self.is_back_in_cluster(read, view) } else { self.is_back(read, view) };
             require(!is_back, Rule::StaysGone, "it is back although its client was not heard")?;
+            self.stays_unhealthy(read, view, shown)?;
             require(
                 view == View::Catalog || !self.is_presumed_dead(read),
                 Rule::Goes,
                 "it is offered although it is presumed dead",
             )?;
-            self.goes(read, shown)?;
+            self.goes(read, view, shown)?;
         } else if may_be_drained {
             return Ok(());
         } else if !matches!(view, View::Pushed(_)) {
@@ -266,6 +282,43 @@ impl Trial<'_> {
         }
     }
 
+    /// Checks that a single node only shows an unhealthy instance as healthy again after it has heard the client.
+    fn stays_unhealthy(&mut self, read: Span, view: View, shown: Shown) -> Check {
+        let case = self.case;
+        if case.network.is_cluster() || !matches!(case.subject.kind, Kind::Beating { .. }) {
+            return Ok(());
+        }
+        if !shown.is_healthy && !matches!(view, View::Pushed(_)) {
+            self.last_unhealthy = Some(read);
+        }
+        let Some(before) = self.last_unhealthy.filter(|before| shown.is_healthy && before.to < read.from) else {
+            return Ok(());
+        };
+        let since = Span::new(before.from, read.to);
+        let mut signs = case.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..) | Act::Beat(_)));
+        require(signs.any(|sign| sign.span.touches(since)), Rule::StaysGone, "it is healthy again without its client")
+    }
+
+    /// Whether `node` may have heard of a new address of the service in the process that serves a `read`.
+    fn may_have_moved(&self, node: usize, read: Span) -> bool {
+        let run = Span::new(self.case.network.nodes[node].run_at(read.to).from, read.to);
+        self.neighbours.iter().any(|other| {
+            let mut signs = other.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..) | Act::Beat(_)));
+            let last = signs.rfind(|sign| sign.span.touches(run));
+            last.is_some_and(|last| {
+                other.existence(node, Span::new(run.from, last.span.from.max(run.from))).contains(&false)
+            })
+        })
+    }
+
+    /// Returns when a single node has certainly got a new address of the service in this `run`.
+    fn moved_ms(&self, run: Span) -> Option<u64> {
+        let is_new = |other: &&&Case<'_>| !other.existence(0, Span::new(run.from, run.from)).contains(&true);
+        let signs =
+            self.neighbours.iter().filter(is_new).filter_map(|other| other.signs().find(|one| run.contains(one.span)));
+        signs.map(|sign| sign.span.to).min()
+    }
+
     /// Checks the rules *heals* and *no gap* for an instance that must exist.
     fn is_offered(&self, read: Span, shown: Option<Shown>, unhealthy_ms: u64) -> Check {
         let case = self.case;
@@ -276,7 +329,8 @@ impl Trial<'_> {
             [self.node, sign.node].into_iter().any(|node| {
                 let timeline = &case.network.nodes[node];
                 let is_unheard = timeline.run_at(deed.known_from(node).min(read.to)).from > sign.span.from;
-                is_unheard && timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS)
+                let has_waited = || timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS);
+                is_unheard && deed.span.from <= read.to && (has_waited() || self.may_have_moved(node, read))
             })
         });
         if is_taken_over
@@ -321,11 +375,13 @@ impl Trial<'_> {
         let is_taken_over = || {
             let mut takeovers =
                 deeds().filter(|deed| *deed.act == Act::Takeover(Answer::Done) && run.contains(deed.span));
-            let limit_ms = TAKEOVER_MS + GRACE_MS + case.history.slack_ms;
-            let from_ms = |deed: &Deed<'_>| deed.span.to.max(self.timeline.counts_from(read.to));
-            // As in Nacos, an update counts as a heartbeat of a 1.x client. It only fails to end a presumption.
-            (case.is_connected() || !deeds().any(|deed| matches!(deed.act, Act::Update(..))))
-                && takeovers.any(|deed| self.timeline.awake_ms(Span::new(from_ms(deed), read.from)) > limit_ms)
+            let has_passed = |from_ms: u64, wait_ms: u64| {
+                self.timeline.awake_ms(Span::new(from_ms, read.from)) > wait_ms + GRACE_MS + case.history.slack_ms
+            };
+            takeovers.any(|deed| {
+                has_passed(deed.span.to.max(self.timeline.counts_from(read.to)), TAKEOVER_MS)
+                    || self.moved_ms(run).is_some_and(|moved_ms| has_passed(deed.span.to.max(moved_ms), 0))
+            })
         };
         case.subject.kind.is_ephemeral()
             && !case.network.is_cluster()
@@ -333,22 +389,26 @@ impl Trial<'_> {
             && (self.timeline.follows_long_downtime(read.to) || is_taken_over())
     }
 
-    fn goes(&self, read: Span, shown: Shown) -> Check {
+    fn goes(&self, read: Span, view: View, shown: Shown) -> Check {
         let case = self.case;
         let Some((unhealthy_ms, timeout_ms)) = case.timeouts_ms() else { return Ok(()) };
         let Some(last) = case.renewals(read).next_back() else { return Ok(()) };
         let mut since = Span::new(last.span.to, read.to);
         let is_reopened = || case.deeds.iter().any(|deed| *deed.act == Act::Launched && deed.span.touches(since));
-        let mut limit_ms = match last.act {
-            Act::Died if !is_reopened() && case.was_port_seen(self.node, last.span.from) => PROBE_MS,
-            Act::Vanished | Act::Unheard | Act::Unlinked if case.is_connected() => {
-                GRACE_MS + if shown.is_healthy { self.offered_ms(last, read) } else { SILENCE_MS + 1_000 + timeout_ms }
-            }
-            // The node ends a connection that stays silent, and the time to return begins then.
-            Act::Reachable => GRACE_MS + SILENCE_MS + 1_000 + timeout_ms,
-            _ if shown.is_healthy && !case.network.is_cluster() => unhealthy_ms + GRACE_MS,
-            _ => timeout_ms + GRACE_MS,
-        };
+        let mut limit_ms =
+            match last.act {
+                Act::Died if !is_reopened() && case.was_port_seen(self.node, last.span.from) => {
+                    if view == View::Catalog { case.ending_ms(self.node, read.to) } else { PROBE_MS }
+                }
+                Act::Vanished | Act::Unheard | Act::Unlinked if case.is_connected() => {
+                    GRACE_MS
+                        + if shown.is_healthy { self.offered_ms(last, read) } else { SILENCE_MS + 1_000 + timeout_ms }
+                }
+                // The node ends a connection that stays silent, and the time to return begins then.
+                Act::Reachable => GRACE_MS + SILENCE_MS + 1_000 + timeout_ms,
+                _ if shown.is_healthy && !case.network.is_cluster() => unhealthy_ms + GRACE_MS,
+                _ => timeout_ms + GRACE_MS,
+            };
         if case.network.is_cluster() {
             limit_ms += SPREAD_MS;
             let first_limit = Span::new(since.from, read.to.min(since.from + limit_ms));
@@ -403,8 +463,7 @@ impl Trial<'_> {
             let is_settled = || {
                 read.to <= run.to
                     || self.timeline.writable_ms(rest) >= SETTLED_MS
-                    || (self.timeline.awake_ms(rest) >= SETTLED_MS
-                        && !self.case.existence(self.node, gone).contains(&false))
+                    || !self.case.existence(self.node, gone).contains(&false)
             };
             unheard.contains(&gone.from) && unheard.contains(&gone.to) && is_settled()
         })

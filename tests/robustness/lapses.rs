@@ -104,15 +104,20 @@ impl Case<'_> {
         since.to + self.history.slack_ms >= heard_until.min(told_until)
     }
 
-    /// Whether a single node may presume a gRPC client dead at a `read`, because of a blackout `since` its last sign of
-    /// life. An open port ends that.
+    /// Whether a single node may presume a gRPC client dead at a `read`, because of a blackout or a closed port
+    /// `since` its last sign of life. An open port ends that.
     pub(crate) fn may_be_presumed(&self, since: Span, read: Span) -> bool {
         let is_cause = |blackout: Span| {
             let healed_ms = self.network.nodes[0].healed_by(blackout.to);
             let is_healed = read.from > healed_ms && self.was_port_seen(0, blackout.from);
             !is_healed && self.may_lapse(0, Span::new(since.from, since.to.min(healed_ms)), DEAD_MACHINE_MS)
         };
-        self.is_connected() && self.blackouts(read.to).filter(|blackout| blackout.to >= since.from).any(is_cause)
+        let is_closed = |closure: Span| {
+            closure.to >= since.from
+                && read.touches(Span::new(closure.from, self.network.nodes[0].healed_by(closure.to)))
+        };
+        let mut blackouts = self.blackouts(read.to).filter(|blackout| blackout.to >= since.from);
+        (self.is_connected() && blackouts.any(is_cause)) || (self.is_probed() && self.closures().any(is_closed))
     }
 
     /// Whether an open port may have ended a presumption between the read that has shown it as `gone`, and a later `read`.
@@ -121,7 +126,7 @@ impl Case<'_> {
             let has_ended = self.deeds.iter().any(|deed| deed.span.to == blackout.to && deed.span.from <= read.to);
             has_ended && gone.touches(Span::new(blackout.from, self.network.nodes[0].healed_by(blackout.to)))
         };
-        self.is_probed() && self.blackouts(read.to).any(heals)
+        self.is_probed() && self.blackouts(read.to).chain(self.closures()).any(heals)
     }
 
     /// Whether a member that has missed heartbeats may have changed the instance, and passed its health on with that.

@@ -80,9 +80,13 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
     let anchor = set_up(stage, &mut nodes);
     let data = &nodes[0].machine.data();
     let slack_ms = thread::scope(|scope| {
-        for (subject, role) in schedule.roles.iter().enumerate().filter(|(_, role)| role.habit != Habit::Batched) {
+        for (subject, role) in schedule.roles.iter().enumerate() {
+            if matches!(role.habit, Habit::Batched | Habit::Fainting) {
+                continue;
+            }
             scope.spawn(move || match stage.machine_of(subject) {
                 Some(machine) => writers::own_remotely(stage, subject, machine),
+                None if role.habit == Habit::Reloading => writers::own_and_reload(stage, subject),
                 None => writers::own(stage, subject),
             });
             if role.habit == Habit::Sharing && schedule.old_member.is_none() {
@@ -316,6 +320,7 @@ impl Node {
                 self.machine.write_back_some(self.rng.u64(..));
                 self.machine.cut_power();
             }
+            Fault::Faint => writers::faint(stage),
             Fault::Pause => self.server.signal("STOP"),
             Fault::Resume => self.server.signal("CONT"),
             Fault::FillDisk => self.machine.fill_disk(stage.schedule.left_kib),

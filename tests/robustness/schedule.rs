@@ -29,6 +29,8 @@ pub(crate) const HEARD_MS: u64 = 5_000;
 pub(crate) const OUTAGE_MS: u64 = 18_000;
 /// A link that is up for this many ms lets each remote client act.
 const MOMENT_MS: u64 = 2_000;
+/// The instance of a fainting client is unhealthy after this many ms.
+pub(crate) const FAINT_MS: u64 = 5_000;
 /// A member may also stay unfit for a while.
 const CLUSTER_CALM_MS: u64 = 60_000;
 
@@ -57,6 +59,10 @@ pub(crate) enum Habit {
     Batched,
     /// It is steady, and runs on the other machine with this number.
     Remote(usize),
+    /// It is steady and slow to return. After a start of the node, it first closes its port for a moment.
+    Reloading,
+    /// It only acts during a [`Fault::Faint`].
+    Fainting,
 }
 
 /// The client that owns one instance or configuration.
@@ -128,6 +134,10 @@ impl Schedule {
         }
         let python = Kind::Connected { timeout_ms: PYTHON_RETURN_MS, is_probed: true };
         schedule.roles.push(Role { namespace: REMOTE, ..role(python, Transport::Grpc, Habit::Remote(1)) });
+        schedule.roles.push(Role { seed: rng.u64(..), ..role(python, Transport::Grpc, Habit::Reloading) });
+        let fainting = Kind::Beating { unhealthy_ms: FAINT_MS, timeout_ms: 3 * FAINT_MS };
+        schedule.roles.push(role(fainting, Transport::Http, Habit::Fainting));
+        add_faint(&mut schedule.faults, &mut rng);
         schedule
     }
 
@@ -316,6 +326,17 @@ fn add_rejection(faults: &mut Vec<Planned>, rng: &mut Rng) {
         let start = faults[at];
         faults.splice(at..=at, [planned(0, Fault::Reject), start, planned(rng.u64(1_000..4_000), Fault::Admit)]);
     }
+}
+
+/// Lets the node crash just after it has found an instance unhealthy. That is outside of the faults of the network, whose
+/// lengths matter.
+fn add_faint(faults: &mut Vec<Planned>, rng: &mut Rng) {
+    let has_network = |earlier: &[Planned]| {
+        let kinds = [(Fault::Unplug, Fault::Plug), (Fault::LinkDown, Fault::LinkUp), (Fault::Reject, Fault::Admit)];
+        !kinds.into_iter().any(|(opening, closing)| is_in(earlier, opening, closing))
+    };
+    let end = Fault::End(pick(rng, &[End::Kill, End::Kill, End::PowerCut]));
+    insert(faults, rng, has_network, &[(0, Fault::Faint), (0, end), (0, Fault::Start)]);
 }
 
 #[derive(Clone, Copy, PartialEq)]

@@ -49,6 +49,7 @@ impl<'s> Stage<'s> {
     pub(crate) fn new(schedule: &'s Schedule, nodes: Vec<(SocketAddr, u16)>) -> Self {
         let subjects = schedule.roles.iter().map(|role| Subject {
             kind: role.kind,
+            namespace: role.namespace.into(),
             is_healthy: role.is_healthy,
             events: Vec::new(),
         });
@@ -86,6 +87,12 @@ impl<'s> Stage<'s> {
     pub(crate) fn begin_calm(&self, calm_ms: u64) {
         self.history.lock().end_ms = self.now_ms() + calm_ms;
         self.end_ms.store(self.now_ms() + calm_ms, Relaxed);
+    }
+
+    /// Returns when the latest start of a single node has begun, among those that have answered.
+    pub(crate) fn last_start_ms(&self) -> u64 {
+        let faults = &self.history.lock().nodes[0].faults;
+        faults.iter().rfind(|(_, fault)| *fault == Fault::Start).map_or(0, |(span, _)| span.from)
     }
 
     pub(crate) fn is_calm(&self) -> bool {

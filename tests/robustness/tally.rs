@@ -17,6 +17,8 @@ pub(crate) struct Tally {
     pub(crate) rehearsals: Option<(usize, usize)>,
     /// How often a single node has found itself isolated.
     pub(crate) isolations: Option<usize>,
+    /// How often it has hidden a restored instance because of a closed port.
+    pub(crate) closed_ports: Option<usize>,
 }
 
 impl Tally {
@@ -30,6 +32,7 @@ impl Tally {
         self.compactions += log.matches("the store has been compacted").count();
         if history.nodes.len() == 1 {
             *self.isolations.get_or_insert_default() += log.matches("seems to have lost its network").count();
+            *self.closed_ports.get_or_insert_default() += log.matches("while its port is closed").count();
             let (whole, damaged) = self.rehearsals.get_or_insert_default();
             *whole += history.rehearsals.iter().filter(|one| matches!(one.outcome, Outcome::Whole(_))).count();
             *damaged += history.rehearsals.iter().filter(|one| matches!(one.outcome, Outcome::Damaged(_))).count();
@@ -40,8 +43,9 @@ impl Tally {
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let seeds = self.passed + self.failed.len() + self.starved.len();
         let (whole, damaged) = self.rehearsals.unwrap_or((1, 1));
-        let isolations = self.isolations.unwrap_or(1);
-        let lacks_any = [self.compactions, self.refusals_on_full_disk, whole, damaged, isolations].contains(&0);
+        let [isolations, closed_ports] = [self.isolations, self.closed_ports].map(|count| count.unwrap_or(1));
+        let lacks_any =
+            [self.compactions, self.refusals_on_full_disk, whole, damaged, isolations, closed_ports].contains(&0);
         if !self.failed.is_empty() {
             Some("some seeds have failed")
         } else if seeds > 1 && self.starved.len() * 2 > seeds {

@@ -20,7 +20,7 @@ const UNNOTICED_MS: u64 = 500;
 /// A node is isolated after this many ms without a request from another machine, at the earliest.
 const QUIET_MS: u64 = 10_000;
 /// A harmless event excuses nothing once it has been over for this many ms.
-const HEALING_MS: u64 = 5_000;
+pub(crate) const HEALING_MS: u64 = 5_000;
 /// libfaketime shows a step of the clock within this many ms.
 const CLOCK_LAG_MS: u64 = 2_000;
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::history::Act::{
-    Beat, Died, Launched, Put, Reachable, Read, Remove, Takeover, Unheard, Unlinked, Update, Vanished,
+    Beat, Died, Launched, Put, Reachable, Read, Reloaded, Remove, Takeover, Unheard, Unlinked, Update, Vanished,
 };
 use crate::history::Answer::{Done, Lost, NotFound, Refused};
 use crate::history::Durability::{Interval, Synced, Written};
@@ -31,6 +31,7 @@ const LIST: View = View::Query(Transport::Http);
 pub(crate) const THERE: Act = Read(LIST, Some(Shown::plain(1)));
 pub(crate) const UNHEALTHY: Act = Read(LIST, Some(Shown { is_healthy: false, ..Shown::plain(1) }));
 pub(crate) const MISSING: Act = Read(LIST, None);
+const ON_RECORD: Act = Read(View::Catalog, Some(Shown { is_healthy: false, ..Shown::plain(1) }));
 const PUSHED: Act = Read(View::Pushed(Transport::Grpc), Some(Shown::plain(1)));
 pub(crate) const DRAIN: Act = Update(Setting { weight: 2, is_enabled: false }, Done);
 
@@ -51,7 +52,7 @@ pub(crate) fn history(kind: Kind, faults: Timed<'_, Fault>, acts: Timed<'_, Act>
     let events = acts.into_iter().map(event).collect();
     let faults =
         [(0, Start)].iter().chain(faults).map(|(s, fault)| (Span::new(s * 1_000 + 50, s * 1_000 + 60), *fault));
-    let subjects = vec![Subject { kind, is_healthy: true, events }];
+    let subjects = vec![Subject { kind, namespace: String::new(), is_healthy: true, events }];
     let nodes = vec![Node { faults: faults.collect(), complaints: Vec::new() }];
     history_of(nodes, subjects, 100_000)
 }
@@ -127,7 +128,8 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(Goes), BEATING, &[], &[(19, THERE)]),
         (None, BEATING, &[], &[(19, UNHEALTHY)]),
         (Some(Goes), BEATING, &[], &[(34, UNHEALTHY)]),
-        (None, BEATING, &[(20, KILL), (21, Start)], &[(34, THERE)]),
+        (None, BEATING, &[(10, KILL), (11, Start)], &[(24, THERE)]),
+        (Some(Goes), BEATING, &[], &[(10, Update(Setting::REGISTERED, Done)), (19, THERE)]),
         (None, BEATING, &[(5, Pause), (30, Resume)], &[(34, THERE)]),
         (Some(Goes), BEATING, &[(5, KILL), (20, Start)], &[(21, THERE)]),
         (Some(Goes), BEATING, &[(5, KILL), (12, BlockedStart), (20, Start)], &[(21, THERE)]),
@@ -135,12 +137,17 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, &[(5, KILL), (6, Clock(-600)), (20, Start)], &[(21, THERE)]),
         (Some(Goes), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (19, THERE)]),
         (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Beat(Done)), (19, THERE)]),
-        (None, BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Update(Setting::REGISTERED, Done)), (19, THERE)]),
+        (Some(Goes), BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (8, Update(Setting::REGISTERED, Done)), (19, THERE)]),
         (Some(Goes), PROBED, &[], &[(5, Beat(Done)), (6, Died), (8, THERE)]),
         (None, PROBED, &[], &[(5, Beat(Done)), (6, Died), (7, Launched), (8, THERE)]),
+        (Some(Goes), PROBED, &[(6, KILL), (8, Start)], &[(5, Beat(Done)), (7, Died), (10, THERE)]),
+        (None, PROBED, &[(6, KILL), (8, Start)], &[(5, Beat(Done)), (7, Died), (13, ON_RECORD)]),
+        (Some(Goes), PROBED, &[(6, KILL), (8, Start)], &[(5, Beat(Done)), (7, Died), (14, ON_RECORD)]),
 
         (Some(StaysGone), BEATING, &[(5, STOP), (20, Start), (24, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
-        (None, BEATING, &[(5, STOP), (20, Start), (22, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
+        (Some(StaysGone), BEATING, &[(5, STOP), (20, Start), (21, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
+        (Some(StaysGone), BEATING, &[(17, KILL), (18, Start)], &[(17, UNHEALTHY), (19, THERE)]),
+        (None, BEATING, &[(17, KILL), (18, Start)], &[(17, UNHEALTHY), (19, Beat(Done)), (20, THERE)]),
         (None, BEATING, &[(5, STOP), (20, Start)], &[(21, MISSING), (25, Beat(Done)), (26, THERE)]),
         (Some(StaysGone), BEATING, &[(40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
         (None, BEATING, &[(9, FillDisk), (40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
@@ -210,9 +217,25 @@ fn a_harmless_event_excuses_nothing_after_its_end() {
         (Some(NoGap), PYTHON, &[(27, KILL), (28, Start)], &blip(30, &[(36, MISSING)])),
         (None, PYTHON, &[(27, KILL), (28, Reject), (29, Start), (33, Admit)], &blip(27, &[(36, MISSING)])),
         (Some(NoGap), PYTHON, &[(5, KILL), (6, Reject), (7, Start), (9, Admit)], &[(8, MISSING)]),
+        (None, PYTHON, &[(5, KILL), (6, Start)], &[(8, Reloaded), (9, MISSING), (14, THERE)]),
+        (Some(NoGap), PYTHON, &[(5, KILL), (6, Start)], &[(8, Reloaded), (14, MISSING)]),
+        (Some(Kept), PYTHON, &[(5, KILL), (6, Start)], &[(8, Reloaded), (9, Read(View::Catalog, None))]),
+        (Some(Kept), PYTHON, &[(5, KILL), (6, Start)], &[(2, DRAIN), (8, Reloaded), (15, Put(1, Done)), (16, THERE)]),
     ];
     for (rule, kind, faults, acts) in table {
         assert_breaks(&history(*kind, faults, acts), *rule);
+    }
+}
+
+#[test]
+fn a_takeover_needs_no_wait_if_the_service_has_a_new_address() {
+    for (is_address_new, read, rule) in
+        [(true, MISSING, None), (true, THERE, Some(Goes)), (false, MISSING, Some(NoGap)), (false, THERE, None)]
+    {
+        let mut swapped = history(BEATING, &[(5, KILL), (6, Start)], &[(7, Takeover(Done)), (10, read)]);
+        let removal = if is_address_new { &[(2, Remove(Done))][..] } else { &[] };
+        swapped.subjects.extend(history(BEATING, &[], &[removal, &[(8, Put(1, Done))]].concat()).subjects);
+        assert_breaks(&swapped, rule);
     }
 }
 
@@ -276,6 +299,7 @@ fn a_batch_fails_if_it_has_proved_too_little() {
         Tally { refusals_on_full_disk: 0, ..full() },
         Tally { rehearsals: Some((0, 9)), ..full() },
         Tally { isolations: Some(0), ..full() },
+        Tally { closed_ports: Some(0), ..full() },
         Tally { starved: (0..11).collect(), ..full() },
     ] {
         assert!(weak.fault().is_some(), "{weak:?}");

@@ -32,7 +32,12 @@ fn history(kind: Kind, alive_s: u64, faults: Timed<'_, Fault>, acts: Timed<'_, A
     );
     acts.sort_by_key(|(s, ..)| *s);
     let event = |(s, node, act): (u64, usize, Act)| Event { span: Span::new(s * 1_000, s * 1_000 + 10), node, act };
-    let subjects = vec![Subject { kind, is_healthy: true, events: acts.into_iter().map(event).collect() }];
+    let subjects = vec![Subject {
+        kind,
+        namespace: String::new(),
+        is_healthy: true,
+        events: acts.into_iter().map(event).collect(),
+    }];
     let mut nodes = vec![Node { faults: vec![(Span::new(0, 10), Start)], complaints: Vec::new() }; 3];
     nodes.resize(count, Node::default());
     for (s, node, fault) in faults {

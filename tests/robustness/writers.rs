@@ -10,16 +10,19 @@ use crate::episodes::MEMBERS;
 use crate::grpc_client::{batch_request, instance_request};
 use crate::history::{Act, Answer, Complaint, Kind, Setting, Transport};
 use crate::lan::{RemoteMachine, State};
-use crate::records;
-use crate::schedule::{Habit, PYTHON_RETURN_MS, Role, pick};
+use crate::schedule::{FAINT_MS, Habit, PYTHON_RETURN_MS, Role, pick};
 use crate::stage::{SERVICE, Seat, Stage};
-use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, SHORT_PATIENCE, answer_of};
+use crate::timeline::HEALING_MS;
+use crate::transports::{Failure, Grpc, Http, PATIENCE, Reply, SHORT_PATIENCE, answer_of, parse};
 use crate::wait::wait_for_ok;
+use crate::{readers, records};
 
 /// A client on another machine acts at this interval in ms.
 pub(crate) const REMOTE_PERIOD_MS: u64 = 800;
 /// After a cut, the timer of a Python client lets it register again within 30 s. This many ms leave it the end of the calm.
 const PYTHON_TIMER_MS: u64 = 25_000;
+/// A process that reloads has its port closed for this many ms.
+const RELOAD_MS: u64 = 1_500;
 
 /// What a client is doing until its next decision.
 #[derive(Clone, Copy, PartialEq)]
@@ -112,6 +115,52 @@ pub(crate) fn own_remotely(stage: &Stage<'_>, subject: usize, machine: &RemoteMa
     }
 }
 
+/// Plays a client that reloads its web server after each start of the node, before its library has connected again.
+pub(crate) fn own_and_reload(stage: &Stage<'_>, subject: usize) {
+    let mut owner = Owner::new(stage, subject);
+    let mut rng = Rng::with_seed(owner.role.seed);
+    owner.decide(&mut rng);
+    // The library connects again at this time, unless the node starts before that.
+    let mut timer_ms = 0;
+    let mut worked_ms = stage.now_ms();
+    while stage.wait(REMOTE_PERIOD_MS) {
+        if owner.phase == Phase::Putting && stage.last_start_ms() > worked_ms {
+            stage.wait(rng.u64(..1_500));
+            owner.reload();
+            stage.wait(HEALING_MS + 1_500);
+            timer_ms = 0;
+        }
+        owner.accept_probes();
+        if stage.now_ms() >= timer_ms {
+            owner.work();
+            worked_ms = stage.now_ms();
+            timer_ms = if owner.phase == Phase::Putting { worked_ms + PYTHON_TIMER_MS / 2 } else { 0 };
+        }
+    }
+}
+
+/// Plays a client that dies at once, and an operator who updates its instance. Returns just after a reader has got the
+/// instance as unhealthy.
+pub(crate) fn faint(stage: &Stage<'_>) {
+    let subject = stage.schedule.roles.iter().position(|role| role.habit == Habit::Fainting).expect("such a role");
+    let mut owner = Owner::new(stage, subject);
+    owner.decide(&mut Rng::with_seed(0));
+    owner.work();
+    owner.die();
+    stage.wait(FAINT_MS * 3 / 4);
+    update(owner.seat, subject, Setting { weight: 9_999, is_enabled: true });
+    let deadline_ms = stage.now_ms() + FAINT_MS;
+    let mut is_healthy = || {
+        let found = owner.http.call("GET", "/ns/instance", &naming(stage, subject, SERVICE));
+        found.is_ok_and(|text| parse(&text)["healthy"] == true)
+    };
+    while is_healthy() && stage.now_ms() < deadline_ms {
+        stage.wait(20);
+    }
+    // The usual readers complain if the node doesn't answer.
+    let _ = readers::list_by_http(owner.seat, &mut owner.http);
+}
+
 /// Plays a second client at the address of a subject, until the calm begins. It comes through any member, and
 /// deregisters or just disappears.
 pub(crate) fn visit(stage: &Stage<'_>, subject: usize) {
@@ -199,6 +248,20 @@ impl<'s> Owner<'s> {
         }
     }
 
+    fn open_port(&mut self) {
+        let bind = || TcpListener::bind(self.stage.address(self.subject)).map_err(|error| error.to_string());
+        let port = self.port.insert(wait_for_ok(Duration::from_secs(10), "the port of an instance", bind));
+        port.set_nonblocking(true).expect("an open socket");
+    }
+
+    fn reload(&mut self) {
+        let from = self.stage.now_ms();
+        self.port = None;
+        self.stage.wait(RELOAD_MS);
+        self.open_port();
+        self.record(from, &Act::Reloaded);
+    }
+
     fn die(&mut self) {
         let from = self.stage.now_ms();
         self.phase = Phase::Dead;
@@ -229,9 +292,7 @@ impl<'s> Owner<'s> {
             Phase::Putting if !self.role.kind.is_instance() => self.version += 1,
             Phase::Putting if before == Phase::Dead => {
                 self.version += 1;
-                let bind = || TcpListener::bind(self.stage.address(self.subject)).map_err(|error| error.to_string());
-                let port = self.port.insert(wait_for_ok(Duration::from_secs(10), "the port of an instance", bind));
-                port.set_nonblocking(true).expect("an open socket");
+                self.open_port();
                 self.record(from, &Act::Launched);
             }
             Phase::CutOff => {
@@ -369,30 +430,34 @@ impl<'s> Owner<'s> {
 /// Drains and updates instances, and gives their addresses to other services, until the calm begins.
 pub(crate) fn operate(stage: &Stage<'_>) {
     let mut rng = Rng::with_seed(!stage.schedule.seed);
-    let mut instances: Vec<_> =
+    let instances: Vec<_> =
         stage.schedule.namespaces().iter().flat_map(|one| stage.at(0).within(one).instances()).collect();
-    // An update counts as a heartbeat of a 1.x client, so it would give the remote service a living instance.
-    instances.retain(|at| stage.machine_of(*at).is_none() || stage.schedule.roles[*at].transport == Transport::Grpc);
     for weight in 2.. {
         if !stage.wait(rng.u64(..stage.schedule.pace_ms / 2)) || stage.is_calm() {
             return;
         }
         let subject = pick(&mut rng, &instances);
-        let from = stage.now_ms();
         let seat = stage.seat_of(subject, rng.usize(..stage.schedule.nodes));
-        let mut http = Http::of_operator(seat, patience(stage, stage.schedule.roles[subject]));
-        let act = if rng.u8(..3) == 0 {
-            let pairs = naming(stage, subject, &format!("newcomer-{weight}"));
-            answer_of(http.call("POST", "/ns/instance", &pairs)).map(Act::Takeover)
+        if rng.u8(..3) == 0 {
+            request(seat, subject, "POST", &naming(stage, subject, &format!("newcomer-{weight}")), Act::Takeover);
         } else {
-            let setting = Setting { weight, is_enabled: rng.u8(..4) > 0 };
-            let mut pairs = naming(stage, subject, SERVICE);
-            pairs.extend([("weight", weight.to_string()), ("enabled", setting.is_enabled.to_string())]);
-            answer_of(http.call("PATCH", "/ns/instance", &pairs)).map(|answer| Act::Update(setting, answer))
-        };
-        match act {
-            Some(act) => seat.record(subject, from, act),
-            None => seat.complain(from, Complaint::Unreachable),
+            update(seat, subject, Setting { weight, is_enabled: rng.u8(..4) > 0 });
         }
+    }
+}
+
+fn update(seat: Seat<'_>, subject: usize, setting: Setting) {
+    let mut pairs = naming(seat.stage, subject, SERVICE);
+    pairs.extend([("weight", setting.weight.to_string()), ("enabled", setting.is_enabled.to_string())]);
+    request(seat, subject, "PATCH", &pairs, |answer| Act::Update(setting, answer));
+}
+
+/// Sends an operator's request about an instance, and records it.
+fn request(seat: Seat<'_>, subject: usize, method: &str, pairs: &[(&str, String)], act: impl FnOnce(Answer) -> Act) {
+    let from = seat.stage.now_ms();
+    let mut http = Http::of_operator(seat, patience(seat.stage, seat.stage.schedule.roles[subject]));
+    match answer_of(http.call(method, "/ns/instance", pairs)) {
+        Some(answer) => seat.record(subject, from, act(answer)),
+        None => seat.complain(from, Complaint::Unreachable),
     }
 }
