@@ -545,7 +545,7 @@ impl Committer {
             (Err(error), OnFailure::Memory) if self.store.is_displaced() => Stored::Refused(error),
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
-        self.notes.precede(batch.accepted_steps(&stored), &self.registry, &mut self.store);
+        self.notes.precede(&batch, &stored, &self.registry, &mut self.store);
         let now_ms = self.clock.now_ms();
         let recorder = self.feed.as_deref().map(Feed::recorder);
         let Effects { changes, answers, unstored } =

@@ -218,7 +218,7 @@ impl Slot {
     }
 
     /// Returns the content of the instance unless it is presumed dead, because clients don't get it then.
-    pub(crate) fn for_clients(&self) -> Option<Arc<Instance>> {
+    pub fn for_clients(&self) -> Option<Arc<Instance>> {
         // `set` ends the presumption last. Reading it first keeps a returning instance from showing as unhealthy.
         let is_presumed_dead = self.is_presumed_dead();
         Some(self.instance()).filter(|instance| instance.healthy || !is_presumed_dead)

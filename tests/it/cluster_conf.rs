@@ -4,9 +4,10 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
+use crate::program::{execute, nacre};
 use crate::requests::Requests;
 use crate::server::Server;
-use crate::wait::{wait_for_count, wait_for_value};
+use crate::wait::{wait_for_count, wait_for_part, wait_for_value};
 
 /// A change of the file must take effect within this time.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -145,4 +146,33 @@ fn a_standalone_node_with_data_ignores_a_new_member_list_and_logs_this() {
     let status = server.wait_end(Duration::from_secs(10));
     assert_eq!(status.code(), Some(2), "{}", server.log());
     assert!(server.log().contains("cluster.conf line 2: 127.0.0.1:y must be host:port"), "{}", server.log());
+}
+
+#[test]
+fn a_node_that_is_meant_for_a_cluster_only_runs_alone_if_it_has_a_store() {
+    let check = |server: &Server, variables: &[(&str, &str)]| {
+        execute(nacre().arg("--check-config").arg("--home").arg(server.home()).envs(variables.iter().copied()))
+    };
+    let mut server = Server::stopped(&[], |_| {});
+    let chart = [("SERVICE_NAME", "nacos-hs"), ("POD_NAMESPACE", "default")];
+    for variables in [&[("NACOS_REPLICAS", "3")][..], &[("MODE", "cluster")], &chart] {
+        check(&server, variables).refuses(2, "asks for a cluster, but nothing names its members");
+        let decisions = [("NACOS_STANDALONE", "true"), ("MODE", "standalone"), ("NACOS_REPLICAS", "1")];
+        for decision in decisions.into_iter().chain([("NACOS_SERVERS", "127.0.0.1:1 127.0.0.1:2")]) {
+            check(&server, &[variables, &[decision]].concat()).is(0, &["configuration is good"]);
+        }
+    }
+    server.set_variable("NACOS_REPLICAS", "3");
+    for _ in 0..2 {
+        server.spawn();
+        assert_eq!(server.wait_end(10 * LIMIT).code(), Some(2));
+    }
+
+    server.set_variable("NACOS_REPLICAS", "1");
+    server.restart();
+    server.set_variable("NACOS_REPLICAS", "3");
+    server.crash();
+    check(&server, &chart).is(0, &["but the node runs alone"]);
+    let alerts = || server.fetch_json("/v1/status")["nodeAlerts"].to_string();
+    wait_for_part(10 * LIMIT, "NACOS_REPLICAS asks for a cluster", alerts);
 }

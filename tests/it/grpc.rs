@@ -18,6 +18,7 @@ mod overload;
 mod overrides;
 mod records;
 mod registrations;
+mod repaired;
 mod requirements;
 mod revoked;
 mod rhythms;

@@ -1,4 +1,4 @@
-//! Tests that a single node remembers whom it presumes dead, and never hides a client that is back.
+//! Tests that a single node remembers whom it has taken from callers, and never hides a client that is back.
 
 use std::fs;
 use std::net::TcpListener;
@@ -73,6 +73,78 @@ fn only_its_own_client_brings_an_instance_back() {
         server.restart();
         assert_eq!(offered(&server), expected, "{methods:?} and a compaction");
     }
+}
+
+/// Returns the ports of the instances that are healthy. The first one keeps the protect threshold away.
+fn healthy(server: &Server) -> Vec<u64> {
+    let hosts = server.fetch("/v1/ns/instance/list?serviceName=s&healthyOnly=true").hosts();
+    let mut ports: Vec<_> = hosts.iter().map(|host| host["port"].as_u64().unwrap()).collect();
+    ports.sort_unstable();
+    ports
+}
+
+#[test]
+fn a_silent_instance_stays_out_through_updates_and_kills() {
+    let mut server = Server::start(&[]);
+    let brief = "metadata=preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1500,preserved.ip.delete.timeout=600000";
+    server.register("s", IP, 1, LASTING);
+    server.register("s", IP, 2, brief);
+    let update = |server: &Server| {
+        server.change("PATCH", &instance_target("s", IP, 2, "weight=2&healthy=true"));
+        server.change("PUT", &instance_target("s", IP, 2, "weight=3"));
+        server.change("PUT", &format!("/v2/ns/instance?serviceName=s&ip={IP}&port=2&weight=4"));
+    };
+    wait_for_value(PATIENCE, "the timeout in spite of updates", [1], || {
+        update(&server);
+        healthy(&server)
+    });
+    for _ in 0..2 {
+        server.crash();
+        update(&server);
+        assert_eq!(healthy(&server), [1]);
+    }
+    server.register("s", IP, 2, LASTING);
+    beat(&server, 2);
+    server.crash();
+    assert_eq!(healthy(&server), [1, 2]);
+}
+
+#[test]
+fn an_operator_can_take_back_their_own_verdict_after_a_kill() {
+    let mut server = Server::start(&[]);
+    register_three(&server);
+    server.change("PATCH", &instance_target("s", IP, 2, "healthy=false"));
+    server.crash();
+    assert_eq!(healthy(&server), [1, 3]);
+    server.change("PATCH", &instance_target("s", IP, 2, "healthy=true"));
+    server.crash();
+    assert_eq!(healthy(&server), [1, 2, 3]);
+}
+
+#[test]
+fn the_cell_of_a_removed_instance_is_freed() {
+    let server = Server::start(&[]);
+    (1..=3).for_each(|port| server.register("s", IP, port, &format!("healthy=false&{LASTING}")));
+    wait_for_note(&server, 3);
+    server.change("DELETE", &instance_target("s", IP, 2, ""));
+    wait_for_note(&server, 2);
+}
+
+#[test]
+fn a_persistent_instance_whose_port_has_closed_stays_out_after_a_kill() {
+    let mut server = Server::start(&[]);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    server.register("s", "127.0.0.1", port, "ephemeral=false&healthy=false");
+    let is_healthy =
+        |server: &Server| server.fetch(&instance_target("s", "127.0.0.1", port, "")).json()["healthy"] == true;
+    wait_for_value(PATIENCE, "a passed check", true, || is_healthy(&server));
+    drop(listener);
+    wait_for_value(PATIENCE, "the closed port", [0_u64; 0], || healthy(&server));
+    server.crash();
+    assert_eq!(healthy(&server), [0_u64; 0]);
+    let _listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    wait_for_value(PATIENCE, "the open port", [u64::from(port)], || healthy(&server));
 }
 
 #[test]

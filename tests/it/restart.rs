@@ -168,7 +168,7 @@ fn after_a_short_downtime_clients_get_their_full_time_to_beat() {
     let mut server = Server::start(&[]);
     register_four(&mut server.client(), false);
     server.crash();
-    assert_eq!(health(&mut server.client()), [(1, true), (2, true), (3, true), (4, false)]);
+    assert_eq!(health(&mut server.client()), [(1, true), (2, false), (3, true), (4, false)]);
     assert_eq!(restored_lines(&server), 2, "one line a start\n{}", server.whole_log());
 }
 

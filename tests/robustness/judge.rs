@@ -260,8 +260,11 @@ impl Trial<'_> {
             require(case.versions(self.node, read).contains(&shown.version), Rule::Kept, "it has a wrong version")?;
             require(settings.contains(&shown.setting), Rule::Kept, "it has a wrong weight, or a wrong drain")?;
             require(!shown.is_healthy || case.may_be_healthy(), Rule::Kept, "it was registered as unhealthy")?;
-            let is_back =
-                if case.network.is_cluster() { self.is_back_in_cluster(read, view) } else { self.is_back(read, view) };
+            let is_back = if case.network.is_cluster() {
+                self.is_back_in_cluster(read, view)
+            } else {
+                self.is_back(read, view, shown)
+            };
             require(!is_back, Rule::StaysGone, "it is back although its client was not heard")?;
             self.stays_unhealthy(read, view, shown)?;
             require(
@@ -448,7 +451,7 @@ impl Trial<'_> {
         comparable.map(|(gone, _)| *gone)
     }
 
-    fn is_back(&self, read: Span, view: View) -> bool {
+    fn is_back(&self, read: Span, view: View, shown: Shown) -> bool {
         let mut deeds = self.case.deeds.iter();
         let heard = deeds.rfind(|deed| deed.span.from <= read.to && matches!(deed.act, Act::Put(..) | Act::Beat(_)));
         let unheard = heard.map_or(0, |deed| deed.span.to + 1)..read.from;
@@ -459,10 +462,16 @@ impl Trial<'_> {
             }
             let run = self.timeline.run_at(gone.from);
             let rest = Span::new(gone.to, run.to);
-            // A full disk may refuse an expiry. If the instance still had to exist, it was presumed dead instead.
+            // A crash can undo a removal that is not stored yet. Unless a request had asked for it, the record that
+            // returns is not usable.
+            let is_asked_for = || {
+                let mut deeds = self.case.deeds.iter();
+                deeds.any(|deed| matches!(deed.act, Act::Remove(_)) && deed.span.to + 1 >= unheard.start)
+            };
             let is_settled = || {
                 read.to <= run.to
                     || self.timeline.writable_ms(rest) >= SETTLED_MS
+                    || (shown.is_healthy && !is_asked_for())
                     || !self.case.existence(self.node, gone).contains(&false)
             };
             unheard.contains(&gone.from) && unheard.contains(&gone.to) && is_settled()

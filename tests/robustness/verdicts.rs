@@ -150,7 +150,8 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (None, BEATING, &[(17, KILL), (18, Start)], &[(17, UNHEALTHY), (19, Beat(Done)), (20, THERE)]),
         (None, BEATING, &[(5, STOP), (20, Start)], &[(21, MISSING), (25, Beat(Done)), (26, THERE)]),
         (Some(StaysGone), BEATING, &[(40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
-        (None, BEATING, &[(9, FillDisk), (40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
+        (Some(StaysGone), BEATING, &[(9, FillDisk), (40, KILL), (41, Start)], &[(33, MISSING), (42, THERE)]),
+        (None, BEATING, &[(9, FillDisk), (40, KILL), (41, Start)], &[(33, MISSING), (42, UNHEALTHY)]),
         (Some(StaysGone), BEATING, &[(4, FillDisk), (5, STOP), (20, Start), (24, KILL), (25, Start)], &[(21, MISSING), (26, THERE)]),
 
         (Some(Recovers), Configuration, &[(3, FillDisk), (5, FreeDisk)], &[(9, Put(2, no()))]),

@@ -47,6 +47,7 @@ WEIGHTS = {
     "interop faults": 2,
     "interop downtime": 1,
     "interop dubbo-*": 1,
+    "interop empty-node": 1,
     "interop java-*": 1,
     "interop one-port": 1,
     "interop sentinel-*": 1,

@@ -220,7 +220,7 @@ def make_troubles(release, program, end):
                 node.kill()
         expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "ended_s": int(time.time())}
         troubles.set_the_same_password(node, program)
-        troubles.check_files(node, end == "stopped")
+        troubles.check_files(node)
         pack_story(release, f"troubles-{end}", node, properties, expected)
 
 

@@ -1,7 +1,7 @@
 """Lets a single node store what it remembers of its troubles from 0.7.0 on.
 
-    connected    A gRPC client and the port of its instance have fallen silent. The files `presumed-dead` and, after
-                 an orderly stop, `unhealthy.json` say that an open port ends the presumption.
+    connected    A gRPC client and the port of its instance have fallen silent. The file `presumed-dead` says that
+                 an open port ends the presumption.
     remote       Three instances have come from another machine, which `machines.json` names.
     rejected     Three of four instances have deregistered, and the last one has expired while its heartbeat lacked a
                  login. The outage is open. The journal's memo has that cause, and the number that it began with.
@@ -76,9 +76,7 @@ def set_the_same_password(node, program):
     subprocess.run(command, input=ADMIN_PASSWORD, text=True, check=True)
 
 
-def check_files(node, was_stopped):
+def check_files(node):
     that(json.loads((node.data / "machines.json").read_text()) == [REMOTE_IP], "machines.json lacks the address")
     that(any((node.data / "presumed-dead").read_bytes()), "presumed-dead is empty")
     that(list(node.data.glob("new-password-*+*")), "no file says that the password is the same")
-    if was_stopped:
-        that(json.loads((node.data / "unhealthy.json").read_text())["silent"], "unhealthy.json has no silent instance")

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::Start;
-use crate::commit::resolve::Step;
+use crate::commit::batch::{Batch, Stored};
 use crate::model::Durability;
 use crate::model::command::Presumption;
 use crate::model::{Instance, Row};
@@ -39,15 +39,16 @@ pub(in crate::commit) struct HealthNotes {
 }
 
 impl HealthNotes {
-    /// Notes what `steps` change about the health of instances. Call this before they are applied.
-    pub(in crate::commit) fn precede<'s>(
+    /// Notes what a batch changes about the health of instances. Call this before it is applied.
+    pub(in crate::commit) fn precede(
         &mut self,
-        steps: impl Iterator<Item = &'s Step>,
+        batch: &Batch,
+        stored: &Stored,
         registry: &Registry,
         store: &mut Store,
     ) {
         if let Some(note) = &mut self.verdicts {
-            note.precede(steps, registry, store);
+            note.precede(batch.accepted_steps(stored), matches!(stored, Stored::Yes), registry, store);
         }
     }
 

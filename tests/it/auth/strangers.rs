@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use super::callers::{OTHER_MACHINE, connect};
 use super::{PROPERTIES, Site};
 use crate::abilities::lacks_loopback_network;
-use crate::client::Client;
+use crate::client::{Client, encode};
 use crate::grpc::client::{batch_request, instance_request};
 use crate::metrics::OPENED;
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::wait::wait_for_part;
 
 /// Every hidden text has this word, and no request does.
 const SECRET: &str = "sesame";
@@ -149,4 +150,16 @@ fn a_user_knows_the_namespaces_in_which_it_has_any_right() {
     }
     let slip = site.by(&site.admin, "POST", "/v1/auth/permissions?role=developer&resource=prod:*:configs/*&action=r");
     slip.expect_refusal(400, "write prod:*:config/*");
+}
+
+#[test]
+fn an_alert_that_names_configurations_needs_a_right_in_every_namespace() {
+    let site = Site::start();
+    let token = site.user("developer", "pw", &[("dev:*:*", "r")]);
+    let list = encode("hidden-name\u{2}G\u{2}md5\u{2}prod\u{1}");
+    site.manage("POST", &format!("/v1/cs/configs/listener?Listening-Configs={list}"));
+    for target in ["/v1/status", "/v1/journal?kind=trouble"] {
+        wait_for_part(Duration::from_secs(30), "prod/G/hidden-name", || site.manage("GET", target).text());
+        assert!(!site.by(&token, "GET", target).expect_ok(target).text().contains("hidden-name"), "{target}");
+    }
 }

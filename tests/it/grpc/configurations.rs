@@ -8,6 +8,7 @@ mod limits;
 mod odd;
 mod rights;
 mod secrets;
+mod unknown;
 mod variants;
 
 use std::fs;

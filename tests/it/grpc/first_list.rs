@@ -3,6 +3,7 @@
 //! A restart is never worse than forgetting: clients don't get an instance that is presumed dead, but operators see it.
 
 use std::fs;
+use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::json;
@@ -12,7 +13,9 @@ use super::client::Client;
 use super::{Node, query};
 use crate::clock::{set_by, wrong_by};
 use crate::presumed::wait_for_note;
-use crate::requests::Requests;
+use crate::requests::{Requests, instance_target};
+use crate::server::Port;
+use crate::wait::wait_for_value;
 
 const IP: &str = "10.0.0.1";
 const DOWNTIME: &str = "NACRE_RESTORE_MAX_DOWNTIME_MS";
@@ -23,8 +26,6 @@ enum Restart {
     Kill,
     LongOrderly,
     LongKill,
-    /// The note of the first stop is in the folder again, as after a run of an earlier release.
-    WithOldNote,
 }
 
 /// How an instance is listed.
@@ -41,14 +42,13 @@ enum Listed {
 struct Scene {
     node: Node,
     connection: Option<Client>,
-    note: Vec<u8>,
 }
 
 impl Scene {
     async fn new(is_grpc: bool) -> Self {
         let node = Node::start();
         let connection = if is_grpc { Some(Client::connect_lively(node.port).await) } else { None };
-        Self { node, connection, note: Vec::new() }
+        Self { node, connection }
     }
 
     /// Registers the only instance of a service whose protect threshold applies to all transports.
@@ -74,12 +74,7 @@ impl Scene {
         let server = &mut self.node.server;
         match how {
             Restart::Orderly | Restart::LongOrderly => tokio::task::block_in_place(|| assert!(server.term().success())),
-            Restart::Kill | Restart::LongKill | Restart::WithOldNote => server.kill9(),
-        }
-        let note = server.home().join("data/unhealthy.json");
-        match how {
-            Restart::WithOldNote => fs::write(note, &self.note).unwrap(),
-            _ => self.note = fs::read(note).unwrap_or_default(),
+            Restart::Kill | Restart::LongKill => server.kill9(),
         }
         server.set_variable(
             DOWNTIME,
@@ -153,19 +148,18 @@ async fn play_new_services(is_grpc: bool) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_first_list_after_a_start() {
     use Listed::{Dead, Healthy, Unhealthy};
-    use Restart::{Kill, LongKill, LongOrderly, Orderly, WithOldNote};
+    use Restart::{Kill, LongKill, LongOrderly, Orderly};
     let new_services = [false, true].map(|is_grpc| tokio::spawn(play_new_services(is_grpc)));
     // The columns say what becomes of an instance that was healthy, of one that was unhealthy until its next beat, and
     // of one that its connected client has registered as unhealthy.
     for (restarts, healthy, unhealthy, declared) in [
         (&[Orderly][..], Healthy, Unhealthy, Unhealthy),
-        (&[Kill], Healthy, Healthy, Unhealthy),
+        (&[Kill], Healthy, Unhealthy, Unhealthy),
         (&[LongOrderly], Dead, Dead, Dead),
         (&[LongKill], Dead, Dead, Dead),
         (&[LongKill, Orderly], Dead, Dead, Dead),
         (&[LongKill, Kill, Kill], Dead, Dead, Dead),
-        (&[Orderly, Kill], Healthy, Healthy, Unhealthy),
-        (&[Orderly, WithOldNote], Healthy, Healthy, Unhealthy),
+        (&[Orderly, Kill], Healthy, Unhealthy, Unhealthy),
     ] {
         for (is_grpc, unhealthy) in [(false, unhealthy), (true, declared)] {
             let mut scene = Scene::new(is_grpc).await;
@@ -186,6 +180,48 @@ async fn the_first_list_after_a_start() {
     for played in new_services {
         played.await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn services_that_have_swapped_their_addresses_need_no_wait() {
+    for is_grpc in [false, true] {
+        let mut scene = Scene::new(is_grpc).await;
+        scene.register("orders", 1, true).await;
+        scene.register("payment", 2, true).await;
+        scene.restart(Restart::Kill).await;
+        scene.register("orders", 2, true).await;
+        scene.register("payment", 1, true).await;
+        for (name, port) in [("orders", 2), ("payment", 1)] {
+            wait_for_value(Duration::from_secs(8), "the offered ports", vec![json!(port)], || {
+                let hosts = scene.node.server.fetch(&format!("/v1/ns/instance/list?serviceName=G@@{name}")).hosts();
+                hosts.iter().map(|host| host["port"].clone()).collect::<Vec<_>>()
+            });
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_closed_port_hides_a_restored_instance_and_only_ends_it_if_it_stays_closed() {
+    let mut node = Node::start();
+    let port = Port::reserve();
+    let open = || TcpListener::bind(("127.0.0.1", port.number)).unwrap();
+    let listener = open();
+    let mut client = Client::connect_as(node.port, "Nacos-Python-Client:v3.2.0").await;
+    client.register_with("s", json!({"ip": "127.0.0.1", "port": port.number})).await;
+    let target = instance_target("G@@s", "127.0.0.1", port.number, "weight=7");
+    node.server.change("PATCH", &target);
+    node.server.crash();
+    let weights = || {
+        let hosts = node.server.fetch("/v1/ns/instance/list?serviceName=G@@s").hosts();
+        hosts.iter().map(|host| host["weight"].as_f64().unwrap()).collect::<Vec<_>>()
+    };
+    let limit = Duration::from_secs(20);
+    drop(listener);
+    wait_for_value(limit, "the hidden instance", Vec::<f64>::new(), weights);
+    let listener = open();
+    wait_for_value(limit, "the instance with its override", vec![7.0], weights);
+    drop(listener);
+    node.server.wait_for_output("its process has ended");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

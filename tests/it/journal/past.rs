@@ -28,7 +28,9 @@ fn served(server: &Server, service: &str) -> Vec<String> {
 
 fn random_change(server: &Server, rng: &mut fastrand::Rng) {
     let (service, host) = (rng.usize(..SERVICES), rng.u8(1..6));
-    let named = format!("/v1/ns/instance?serviceName=s{service}&ip=127.0.0.{host}&port=9&ephemeral={}", host != 1);
+    // Services that shared a port would take it over from each other after a restart.
+    let place = format!("serviceName=s{service}&ip=127.0.0.{host}&port={}", 9 + service);
+    let named = format!("/v1/ns/instance?{place}&ephemeral={}", host != 1);
     // Some of these are refused, because the instance or the service is not there.
     match rng.u8(..20) {
         0..8 => server.ask("POST", &format!("{named}&weight={}&{KEEP},v={}", rng.u8(1..4), rng.u8(..3))),

@@ -107,10 +107,10 @@ fn a_node_that_stores_nothing_fails_the_drill() {
         let home = tempfile::tempdir().unwrap();
         let page = home.path().join("page.html");
         let done = drill(&home, "", "--durability off", &format!("{protocol} --html {}", page.display()));
-        let report = done.is(1, &["6 events of listeners were wrong", "4 are missing"]).json();
+        let report = done.is(1, &["reads got a wrong", "4 are missing"]).json();
         let round = &report["rounds"][0];
         assert_eq!(round["verification"]["missing"], 4, "{report:#}");
-        assert!(round["not_found"].as_u64() >= Some(4) && round["wrong_events"] == 6, "{report:#}");
+        assert!(round["not_found"].as_u64() >= Some(4) && round["wrong_events"] == 0, "{report:#}");
         let page = std::fs::read_to_string(page).unwrap();
         assert!(page.contains("<svg") && page.contains("Not good") && !page.contains("NaN"), "{page}");
     }

@@ -70,7 +70,8 @@ impl World {
         if sent.last_ref_time >= self.subscriber.list.last_ref_time {
             self.subscriber.list = sent;
         }
-        let enabled = one.shown.into_iter().flatten().filter(|shown| shown.values[ENABLED] > 0);
+        let offered = self.keys.iter().filter_map(|key| Shown::of(&*one.registry.find(key)?.for_clients()?));
+        let enabled = offered.filter(|shown| shown.values[ENABLED] > 0);
         let entries = |shown: Shown| std::iter::repeat_n(shown, self.history.revisions[shown.revision].entries);
         let mut right: Vec<_> = enabled.flat_map(entries).collect();
         let mut held: Vec<_> = self.subscriber.list.hosts.iter().filter_map(Host::shown).collect();

@@ -15,13 +15,13 @@ use std::time::{Duration, Instant};
 
 use foldhash::{HashMap, HashSet};
 
-use crate::commit::resolve::Step;
+use crate::commit::resolve::{Source, Step};
 use crate::model::Row;
 use crate::model::command::Presumption;
 use crate::os::files::AtOffset;
 use crate::os::rights::WithMode;
 use crate::os::sync::sync_content;
-use crate::registry::{Registry, Service, Slot, digest, fitting_capacity};
+use crate::registry::{Lookup, Registry, Service, Slot, digest, fitting_capacity};
 use crate::store::Store;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::PRESUMED_DEAD;
@@ -142,8 +142,9 @@ impl Note {
         Some((position, new.unwrap_or_default()))
     }
 
-    /// Returns the hash of an instance and its verdict after `step`, if that may be another one.
-    fn follow(&mut self, step: &Step) -> Option<(u64, Option<Verdict>)> {
+    /// Returns the hash of an instance and its verdict after `step`, if that may be another one. `is_durable` says
+    /// whether the row of the step is safe in the log.
+    fn follow(&self, step: &Step, is_durable: bool) -> Option<(u64, Option<Verdict>)> {
         match step {
             Step::Conceal(service, slot, last_beat_ms, why) if slot.last_beat_ms() == *last_beat_ms => {
                 Some((hash_of(service, slot), Some(Verdict::Dead(*why))))
@@ -170,28 +171,41 @@ impl Note {
                 let is_unlogged = key.ephemeral && super::is_flag_stale(new);
                 Some((hash, standing.or(if is_unlogged { Some(Verdict::Unhealthy) } else { None })))
             }
-            Step::Row { row: Row::Instance(key, _), .. } if !self.is_empty() => {
-                let hash = digest::of_key(key);
-                self.departed.extend(self.verdict(hash).map(|verdict| verdict.cell(hash)));
-                None
+            // A crash would undo what the node has removed by itself.
+            Step::Row { found: Lookup { service: Some(service), slot: Some(slot) }, source, .. }
+                if !is_durable && slot.is_ephemeral() && !matches!(source, Source::Request { .. }) =>
+            {
+                let hash = hash_of(service, slot);
+                Some((hash, self.verdict(hash).or(Some(Verdict::Dead(Presumption::Restored)))))
             }
             _ => None,
         }
     }
 
-    /// Writes the cells that `steps` change. Call this before the steps are applied.
+    /// Writes the cells that `steps` change. Call this before the steps are applied, and after their rows have been
+    /// appended to the log. `is_stored` says whether the log has taken them.
     pub(super) fn precede<'s>(
         &mut self,
         steps: impl Iterator<Item = &'s Step>,
+        is_stored: bool,
         registry: &Registry,
         store: &mut Store,
     ) {
+        let is_durable = is_stored && store.is_synced();
         let mut changed = Vec::new();
         let mut replaces_any = false;
         for step in steps {
-            let Some((hash, verdict)) = self.follow(step) else { continue };
-            replaces_any |= self.verdict(hash).is_some_and(|old| Some(old) != verdict);
-            changed.extend(self.set(hash, verdict));
+            if let Some((hash, verdict)) = self.follow(step, is_durable) {
+                replaces_any |= self.verdict(hash).is_some_and(|old| Some(old) != verdict);
+                changed.extend(self.set(hash, verdict));
+            }
+            if let Step::Row { row: Row::Instance(key, new), .. } = step
+                && !self.is_empty()
+                && new.as_ref().is_none_or(|new| !new.is_listed())
+            {
+                let hash = digest::of_key(key);
+                self.departed.extend(self.verdict(hash).map(|verdict| verdict.cell(hash)));
+            }
         }
         if changed.is_empty() {
             return;

@@ -20,6 +20,7 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// A new login token is assumed to be valid for at least this time. Otherwise a server that announces a validity of 0 s
 /// would make the client log in again and again.
 const MIN_TOKEN_LIFE: Duration = Duration::from_secs(2);
+const AGENT: &str = "User-Agent: Nacos-Java-Client:v1.4.2\r\n";
 
 /// A server and the user that sends requests to it.
 pub struct Session {
@@ -146,6 +147,9 @@ impl Session {
         out.clear();
         // Writing to a vector never fails.
         let _ = write!(out, "{method} {}{target} HTTP/1.1\r\n{}{headers}", self.server.context, self.headers);
+        if !headers.contains("User-Agent:") {
+            out.extend_from_slice(AGENT.as_bytes());
+        }
         if let Some(token) = &*self.token.lock() {
             let _ = write!(out, "Authorization: Bearer {token}\r\n");
         }
@@ -158,5 +162,5 @@ impl Session {
 
 /// Returns the headers that every HTTP request carries. They are the same as those of the Nacos Java client 1.4.2.
 fn headers(server: &Server) -> String {
-    format!("Host: {}\r\nUser-Agent: Nacos-Java-Client:v1.4.2\r\nClient-Version: 1.4.2\r\n", server.host)
+    format!("Host: {}\r\nClient-Version: 1.4.2\r\n", server.host)
 }

@@ -19,9 +19,11 @@ use crate::os::task::erased;
 const PATH: &str = "/v1/cs/configs";
 /// How long the server may delay a long poll.
 const POLL_WAIT: Duration = Duration::from_secs(30);
-const WAITING_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\n";
+/// Listeners name another library than readers, because nacre gives a listener's own reads no "not found" for a lost text.
+const WAITING_HEADERS: &str = "User-Agent: Nacos-Java-Client:v1.4.8\r\nLong-Pulling-Timeout: 30000\r\n";
 /// With these headers, the server answers a long poll at once.
-const AT_ONCE_HEADERS: &str = "Long-Pulling-Timeout: 30000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n";
+const AT_ONCE_HEADERS: &str =
+    "User-Agent: Nacos-Java-Client:v1.4.8\r\nLong-Pulling-Timeout: 30000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n";
 /// A gRPC client that has not been notified for this time asks whether its text is still the current one.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(180);
 /// The error code of gRPC for a configuration that doesn't exist.

@@ -22,9 +22,13 @@ async fn a_connection_has_a_thousand_patterns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_watch_takes_further_names_when_others_go() {
-    let (node, kind) = (Node::start(), Kind::Configurations);
+    let (node, kind) = (Node::start_with("nacre.store.durability=off\n"), Kind::Configurations);
     kind.create(node.server.address(), "z");
     let names: Vec<String> = (0..5_000).map(|number| format!("{number:04}")).collect();
+    for name in &names {
+        kind.create(node.server.address(), name);
+        kind.remove(node.server.address(), name);
+    }
     let mut watcher = Watcher::connect(node.port, kind).await;
     assert_eq!(watcher.resume(ALL, &names.iter().map(String::as_str).collect::<Vec<_>>()).await, TOO_MANY_NAMES);
     let mut events = std::collections::BTreeSet::new();

@@ -58,7 +58,12 @@ async fn a_damaged_node_reports_no_removal_until_an_operator_allows_it() {
     }
     address.ask("DELETE", "/v1/cs/doubt");
     for watcher in &mut watchers {
-        assert_eq!(watcher.event().await, "-lost");
+        // The node has no deletion of the configuration, so it says nothing about that one.
+        if matches!(watcher.kind, Kind::Services) {
+            assert_eq!(watcher.event().await, "-lost");
+        }
+        watcher.kind.create(address, "later");
+        assert_eq!(watcher.event().await, "+later");
     }
 }
 
