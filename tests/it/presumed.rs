@@ -247,6 +247,21 @@ fn stored_notes_of_a_silence_and_of_other_machines_open_whole() {
     wait_for_value(PATIENCE, "the note of machines", false, || machines.exists());
 }
 
+/// The program of commit e84bb77 has written this folder, with its clock in the year 2199. When it was killed, the client
+/// of the port 2 was silent, an operator had made 3 unhealthy, and the port of the persistent instance had closed.
+#[test]
+fn stored_verdicts_on_health_open_whole() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/verdicts/killed.tar.gz");
+    let server = Server::start_with(&[], |home| {
+        succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(home));
+    });
+    server.assert_undamaged();
+    assert_eq!(healthy(&server), [1]);
+    assert_eq!(server.fetch("/v1/ns/instance/list?serviceName=database").hosts()[0]["healthy"], false);
+    (2..=3).for_each(|port| _ = server.change("PATCH", &instance_target("s", IP, port, "healthy=true")));
+    assert_eq!(healthy(&server), [1, 3]);
+}
+
 fn register_by_library(server: &Server, port: u16, weight: u8, version: &str) {
     let target = instance_target("s", IP, port, &format!("weight={weight}&metadata=version={version}"));
     server.ask_with("POST", &target, &[("User-Agent", "Nacos-Java-Client:v1.4.8")]).expect_ok("a registration");
