@@ -79,6 +79,7 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::PutBack(key, ..)
         | Command::Bury(key, _)
         | Command::TurnHealthy(key)
+        | Command::Reopen(key)
         | Command::TurnUnhealthy { key, .. }
         | Command::Presume { key, .. }
         | Command::Expire { key, .. }

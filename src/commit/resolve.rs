@@ -241,6 +241,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         }
         Command::SetHealth(address, healthy) => health::set(registry, address, *healthy, stamp),
         Command::TurnHealthy(key) => Ok(health::turn_healthy(registry, key)),
+        Command::Reopen(key) => Ok(health::reopen(registry, key)),
         Command::TurnUnhealthy { key, last_beat_ms } => Ok(health::turn_unhealthy(registry, key, *last_beat_ms)),
         Command::Presume { key, last_beat_ms, cause } => Ok(health::presume(registry, key, *last_beat_ms, *cause)),
         Command::Expire { key, last_beat_ms } => Ok(health::expire(registry, key, *last_beat_ms)),

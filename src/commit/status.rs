@@ -25,7 +25,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         | Command::ResetOverride(_) => "patch",
         Command::ChangeMetadata(..) => "metadata",
         Command::SetHealth(..) => "set_health",
-        Command::TurnHealthy(..) => "turn_healthy",
+        Command::TurnHealthy(..) | Command::Reopen(_) => "turn_healthy",
         Command::TurnUnhealthy { .. } | Command::Presume { .. } => "turn_unhealthy",
         Command::Expire { .. } => "expire",
         Command::CheckedHealth { .. } | Command::CheckedPort(..) => "checked_health",

@@ -172,6 +172,7 @@ impl EncodedCommand {
             Command::Configuration(change) => LoggedCommand::Configuration(change),
             Command::SetHealth(..)
             | Command::TurnHealthy(_)
+            | Command::Reopen(_)
             | Command::TurnUnhealthy { .. }
             | Command::Presume { .. }
             | Command::Expire { .. }

@@ -39,9 +39,11 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         Command::SetHealth(..) | Command::CheckedHealth { .. } | Command::CheckedPort(..) | Command::PeerHealth(..) => {
             false
         }
-        Command::TurnHealthy(_) | Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => {
-            false
-        }
+        Command::TurnHealthy(_)
+        | Command::Reopen(_)
+        | Command::TurnUnhealthy { .. }
+        | Command::Presume { .. }
+        | Command::Expire { .. } => false,
         Command::Subscriptions(_) | Command::Merge(_) | Command::Forget(_) => false,
         Command::Exchange { .. } | Command::Install(_) | Command::InstallPiece(_) | Command::Nothing => false,
     }

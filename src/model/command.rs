@@ -157,6 +157,9 @@ pub enum Command {
         /// Why it is presumed dead.
         cause: Presumption,
     },
+    /// Works like [`TurnHealthy`](Self::TurnHealthy), because the port has accepted a probe. That only ends
+    /// [`Presumption::Silence`], which a takeover may have replaced by then.
+    Reopen(InstanceKey),
 }
 
 /// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.
@@ -186,6 +189,7 @@ impl Command {
         let by_health = matches!(
             self,
             Command::TurnHealthy(_)
+                | Command::Reopen(_)
                 | Command::TurnUnhealthy { .. }
                 | Command::Presume { .. }
                 | Command::Expire { .. }

@@ -90,7 +90,7 @@ impl<'h> Case<'h> {
     /// Returns how many ms the process that runs on a node at `at_ms` needs to end an instance whose port is closed.
     pub(crate) fn ending_ms(&self, node: usize, at_ms: u64) -> u64 {
         let run = self.network.nodes[node].run_at(at_ms);
-        let is_restored = !self.signs().any(|sign| sign.node == node && run.contains(sign.span));
+        let is_restored = !self.signs().any(|sign| sign.node == node && Span::new(run.from, at_ms).contains(sign.span));
         PROBE_MS + if is_restored { CLOSED_MS + PROBE_MS } else { 0 }
     }
 

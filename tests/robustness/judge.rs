@@ -302,9 +302,8 @@ impl Trial<'_> {
         require(signs.any(|sign| sign.span.touches(since)), Rule::StaysGone, "it is healthy again without its client")
     }
 
-    /// Whether `node` may have heard of a new address of the service in the process that serves a `read`.
-    fn may_have_moved(&self, node: usize, read: Span) -> bool {
-        let run = Span::new(self.case.network.nodes[node].run_at(read.to).from, read.to);
+    /// Whether `node` may have heard of a new address of the service in this time, which begins with one of its starts.
+    fn may_have_moved(&self, node: usize, run: Span) -> bool {
         self.neighbours.iter().any(|other| {
             let mut signs = other.deeds.iter().filter(|deed| matches!(deed.act, Act::Put(..) | Act::Beat(_)));
             let last = signs.rfind(|sign| sign.span.touches(run));
@@ -331,9 +330,12 @@ impl Trial<'_> {
             // A member may only learn of the new tenant after its start. The client's own one tells its peers the result.
             [self.node, sign.node].into_iter().any(|node| {
                 let timeline = &case.network.nodes[node];
-                let is_unheard = timeline.run_at(deed.known_from(node).min(read.to)).from > sign.span.from;
+                let run = timeline.run_at(deed.known_from(node).min(read.to));
+                let is_unheard = run.from > sign.span.from;
                 let has_waited = || timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS);
-                is_unheard && deed.span.from <= read.to && (has_waited() || self.may_have_moved(node, read))
+                is_unheard
+                    && deed.span.from <= read.to
+                    && (has_waited() || self.may_have_moved(node, Span::new(run.from, read.to)))
             })
         });
         if is_taken_over

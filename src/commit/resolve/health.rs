@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 use crate::model::command::{Address, Patch, Presumption};
 use crate::model::fact::Stamp;
 use crate::model::{HealthChecker, Instance, InstanceKey, Row, ServiceKey};
-use crate::registry::{Lookup, Registry, Slot};
+use crate::registry::{Lookup, Registry, Slot, life};
 
 /// Sets the health of an instance, because a client or an operator has asked for it. As in Nacos, this is only allowed
 /// if the cluster of the instance has no active health checks.
@@ -64,6 +64,14 @@ pub(super) fn turn_healthy(registry: &Registry, key: &InstanceKey) -> Resolved {
     let is_healed = found.slot.as_deref().is_some_and(|slot| !is_marked(slot));
     let revival = Step::revive(&found);
     Resolved::unchecked(is_healed.then(|| Step::health(found, true)).flatten().or(revival))
+}
+
+pub(super) fn reopen(registry: &Registry, key: &InstanceKey) -> Resolved {
+    if registry.find(key).is_some_and(|slot| life::heals(&slot)) {
+        turn_healthy(registry, key)
+    } else {
+        Resolved::nothing()
+    }
 }
 
 /// Makes an instance unhealthy, because its client has been silent since `last_beat_ms`. Does nothing if a later

@@ -25,6 +25,8 @@ enum Event {
     /// A peer sends a new service whose client nobody has heard.
     Hearsay,
     Timeout(&'static str),
+    /// The port has accepted a probe, and the command for that has waited in the queue.
+    OpenPort(&'static str),
     Pause,
     FullQueue,
 }
@@ -53,6 +55,7 @@ fn play(events: &[(u64, Event)], ask: Option<AskPeers>) -> (Option<u64>, String)
                 Event::Report(name) => registry.find(&at_port(name)).unwrap().hear(now_ms),
                 Event::Hearsay => inbox.note(registry.apply(row(at_port("new")), 0, false).as_slice()),
                 Event::Timeout(name) => drop(run(Command::TurnUnhealthy { key: at_port(name), last_beat_ms: 0 })),
+                Event::OpenPort(name) => drop(run(Command::Reopen(at_port(name)))),
                 Event::Pause => registry.resume(5_000, now_ms),
                 Event::FullQueue => is_full = true,
             }
@@ -91,6 +94,7 @@ fn a_port_is_taken_over_if_no_earlier_service_follows() {
         (vec![new, (5, Timeout("a")), (5, Timeout("b"))], Some(12), "ab"),
         (vec![new, (8, Pause)], Some(12), "ab"),
         (vec![new, (12, FullQueue)], Some(13), "ab"),
+        (vec![new, (13, OpenPort("a"))], Some(12), "ab"),
         (vec![(1, Move("a"))], None, ""),
         (vec![(1, Move("a")), (1, Move("b")), new], Some(2), "ab"),
         (vec![new, (4, Move("a")), (5, Move("b"))], Some(5), "ab"),

@@ -27,7 +27,7 @@ pub enum Cause {
 impl From<&Command> for Cause {
     fn from(command: &Command) -> Self {
         match command {
-            Command::TurnHealthy(_) => Cause::Beat,
+            Command::TurnHealthy(_) | Command::Reopen(_) => Cause::Beat,
             Command::TurnUnhealthy { .. } | Command::Presume { .. } | Command::Expire { .. } => Cause::Silence,
             Command::Bury(..) => Cause::Death,
             Command::CheckedHealth { .. } | Command::CheckedPort(..) => Cause::Check,

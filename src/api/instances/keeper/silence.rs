@@ -176,7 +176,7 @@ impl Keeper {
         if self.registry.is_member() || self.registry.is_heard(service, slot) {
             slot.touch(now_ms);
         }
-        self.tasks.extend([Task::Run(Command::TurnHealthy(key.clone()).into()), Task::Report(key.clone())]);
+        self.tasks.extend([Task::Run(Command::Reopen(key.clone()).into()), Task::Report(key.clone())]);
     }
 
     /// Like [`note_open_port`](Self::note_open_port), for the probe of an orphan, which ends what is left of its silence.
