@@ -1,4 +1,4 @@
-//! Tests that a single node remembers whom it has taken from callers, and never hides a client that is back.
+//! Tests that a node remembers whom it has taken from callers, and never hides a client that is back.
 
 use std::fs;
 use std::net::TcpListener;
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::abilities::lacks_loopback_network;
 use crate::client::encode;
+use crate::cluster::trio::Trio;
 use crate::program::{nacre, succeed};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
@@ -73,6 +74,39 @@ fn only_its_own_client_brings_an_instance_back() {
         server.restart();
         assert_eq!(offered(&server), expected, "{methods:?} and a compaction");
     }
+}
+
+#[test]
+fn a_member_keeps_its_presumptions_until_any_member_hears_the_client() {
+    let mut trio = Trio::start("");
+    register_three(&trio.servers[0]);
+    let wait_for_all = |servers: &[Server], ports: &[u64]| {
+        servers.iter().for_each(|server| wait_for_value(PATIENCE, "the list", ports, || offered(server)));
+    };
+    wait_for_all(&trio.servers, &[1, 2, 3]);
+    trio.servers.iter_mut().for_each(|server| server.set_variable(DOWNTIME, "0"));
+    trio.kill9(&[0, 1, 2]);
+    trio.start_again(&[0, 1, 2]);
+    trio.servers.iter_mut().for_each(|server| server.set_variable(DOWNTIME, "300000"));
+    beat(&trio.servers[0], 1);
+    wait_for_all(&trio.servers, &[1]);
+
+    trio.kill9(&[0]);
+    trio.start_again(&[0]);
+    assert_eq!(offered(&trio.servers[0]), [1]);
+
+    trio.kill9(&[0]);
+    wait_for_value(PATIENCE, "a heartbeat without the first member", [1, 2], || {
+        trio.servers[1].ask("PUT", &format!("/v1/ns/instance/beat?serviceName=s&ip={IP}&port=2"));
+        offered(&trio.servers[2])
+    });
+    wait_for_all(&trio.servers[1..], &[1, 2]);
+    trio.start_again(&[0]);
+    assert_eq!(offered(&trio.servers[0]), [1, 2]);
+
+    trio.kill9(&[0, 1, 2]);
+    trio.start_again(&[0, 1, 2]);
+    assert_eq!(trio.servers.each_ref().map(offered), [[1, 2]; 3]);
 }
 
 /// Returns the ports of the instances that are healthy. The first one keeps the protect threshold away.

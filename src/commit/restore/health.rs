@@ -1,15 +1,15 @@
 //! Decides the health of restored instances, which holds until their clients are heard.
 //!
 //! The health of ephemeral instances isn't logged, so the flags in stored rows are stale. After a long downtime, each of
-//! them is presumed dead. Otherwise it is healthy, unless the node had taken it from callers. A single node keeps two
-//! files for its next start, which outlast a kill:
+//! them is presumed dead. Otherwise it is healthy, unless the node had taken it from callers. A node keeps two files
+//! for its next start, which outlast a kill:
 //!
 //! | file | names the instances that |
 //! |---|---|
 //! | [`presumed-dead`](verdicts) | the node has taken from callers |
 //! | [`machines.json`](machines) | are on other machines |
 //!
-//! A member has neither, because its peers may hear the clients while it is down.
+//! A member only has the first, with fewer instances, because its peers may hear the clients while it is down.
 
 mod machines;
 mod unhealthy;
@@ -32,9 +32,10 @@ use verdicts::{Verdict, hash_of};
 /// What a node remembers about health for its next start. The committer keeps it up to date.
 #[derive(Default)]
 pub(in crate::commit) struct HealthNotes {
-    /// The folder of the files. It is `None` on a member and without a store, and so is `verdicts`.
+    /// The folder of `machines`. It is `None` on a member and without a store.
     dir: Option<DataDir>,
     machines: machines::Note,
+    /// It is `None` without a store.
     verdicts: Option<verdicts::Note>,
 }
 
@@ -70,13 +71,13 @@ impl Start<'_> {
         self.registry.begin(self.now_ms);
         let mut notes = HealthNotes::default();
         let mut at_stop = Unhealthy::default();
-        if self.options.store.durability != Durability::Off && !self.registry.is_member() {
+        if self.options.store.durability != Durability::Off {
             let dir = DataDir::at(&self.options.store.dir);
-            at_stop = Unhealthy::take(&dir, self.report.last_alive_ms);
-            notes.verdicts = Some(verdicts::Note::read(dir.clone(), &mut self.store));
-            notes.dir = Some(dir);
-        } else {
-            self.store.vouch_for_note(false);
+            notes.verdicts = Some(verdicts::Note::read(dir.clone(), self.registry, &mut self.store));
+            if !self.registry.is_member() {
+                at_stop = Unhealthy::take(&dir, self.report.last_alive_ms);
+                notes.dir = Some(dir);
+            }
         }
         let was_long = self.report.downtime_ms.is_some_and(|ms| ms > self.options.max_downtime_ms);
         let machines = notes.read_machines();

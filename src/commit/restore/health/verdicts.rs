@@ -1,4 +1,7 @@
-//! Lets a single node remember which instances it has taken from callers, however its process ends.
+//! Lets a node remember which instances it has taken from callers, however its process ends.
+//!
+//! A member leaves the judgement of silences to its peers while it is down. So it only notes the presumptions after a long
+//! downtime or a takeover, which no peer would tell it of.
 //!
 //! The *note* is the file `presumed-dead`, which consists of cells. A cell is a little-endian `u64`. It is zero, or has the
 //! hash of an instance, in which each [`Verdict`] inverts other bits. The file has a cell for every instance in advance,
@@ -73,6 +76,8 @@ pub(super) fn hash_of(service: &Service, slot: &Slot) -> u64 {
 /// The note as the committer knows it.
 pub(super) struct Note {
     dir: DataDir,
+    /// The verdicts that this node notes.
+    kept: &'static [Verdict],
     /// The position of each cell that is not zero, by its content.
     cells: HashMap<u64, usize>,
     /// The cells of removed instances. They stay until the log is synced, because a crash can undo a removal until then.
@@ -90,7 +95,7 @@ pub(super) struct Note {
 
 impl Note {
     /// Reads the note that the last run has left. No instance has claimed its cell yet, so all count as departed.
-    pub(super) fn read(dir: DataDir, store: &mut Store) -> Self {
+    pub(super) fn read(dir: DataDir, registry: &Registry, store: &mut Store) -> Self {
         let read = if store.vouches_for_note() { dir.read(PRESUMED_DEAD) } else { Ok(Vec::new()) };
         let bytes = read.unwrap_or_else(|error| {
             tracing::warn!(%error, "{PRESUMED_DEAD} can't be read, so dead instances may be listed until their timeout");
@@ -108,7 +113,8 @@ impl Note {
         let end = taken.iter().max().map_or(0, |last| last + 1);
         let free = (0..end).filter(|position| !taken.contains(position)).collect();
         let departed = cells.keys().copied().collect();
-        Self { dir, cells, departed, free, end, capacity: 0, is_behind, looked: None }
+        let kept: &[_] = if registry.is_member() { &[Verdict::Dead(Presumption::Restored)] } else { &Verdict::ALL };
+        Self { dir, kept, cells, departed, free, end, capacity: 0, is_behind, looked: None }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -117,7 +123,7 @@ impl Note {
 
     /// Returns what the note says about the instance with this hash.
     pub(super) fn verdict(&self, hash: u64) -> Option<Verdict> {
-        Verdict::ALL.into_iter().find(|verdict| self.cells.contains_key(&verdict.cell(hash)))
+        self.kept.iter().copied().find(|verdict| self.cells.contains_key(&verdict.cell(hash)))
     }
 
     /// Notes the verdict with which an instance has been restored. Call [`save`](Self::save) after the last one.
@@ -128,7 +134,7 @@ impl Note {
     /// Changes a cell in memory. Returns its position and its content, unless it stays as it is.
     fn set(&mut self, hash: u64, verdict: Option<Verdict>) -> Option<(usize, u64)> {
         let old = self.verdict(hash).map(|old| old.cell(hash));
-        let new = verdict.map(|new| new.cell(hash));
+        let new = verdict.filter(|new| self.kept.contains(new)).map(|new| new.cell(hash));
         old.inspect(|old| _ = self.departed.remove(old));
         if old == new {
             return None;
@@ -143,7 +149,7 @@ impl Note {
     }
 
     /// Returns the hash of an instance and its verdict after `step`, if that may be another one. `is_durable` says
-    /// whether the row of the step is safe in the log.
+    /// whether the row of the step is safe in the log, or with the peers.
     fn follow(&self, step: &Step, is_durable: bool) -> Option<(u64, Option<Verdict>)> {
         match step {
             Step::Conceal(service, slot, last_beat_ms, why) if slot.last_beat_ms() == *last_beat_ms => {
@@ -191,7 +197,7 @@ impl Note {
         registry: &Registry,
         store: &mut Store,
     ) {
-        let is_durable = is_stored && store.is_synced();
+        let is_durable = (is_stored && store.is_synced()) || registry.is_member();
         let mut changed = Vec::new();
         let mut replaces_any = false;
         for step in steps {
