@@ -216,7 +216,6 @@ impl Config {
         let store = StoreSettings::read(&mut sources)?;
         let restore = RestoreSettings::read(&mut sources)?;
         let naming = NamingSettings::read(&mut sources)?;
-        let http = HttpLimits::read(&mut sources)?;
         let (tls, member_tls) = tls::read(&mut sources, &home)?;
         Ok(Self {
             port,
@@ -239,7 +238,7 @@ impl Config {
             store,
             restore,
             naming,
-            http,
+            http: HttpLimits::read(&mut sources)?,
             tls,
             member_tls,
             proxies,

@@ -268,11 +268,12 @@ impl Reference {
                 Answer::Done
             }
             Command::TurnUnhealthy { key, last_beat_ms } => {
-                if let Some(entry) = self.entry(key).filter(|entry| entry.is_silent_since(*last_beat_ms)) {
-                    if std::mem::take(&mut entry.instance.healthy) && key.ephemeral {
-                        entry.is_given_up = true;
-                        entry.fell_silent = true;
-                    }
+                if let Some(entry) = self.entry(key).filter(|entry| entry.is_silent_since(*last_beat_ms))
+                    && std::mem::take(&mut entry.instance.healthy)
+                    && key.ephemeral
+                {
+                    entry.is_given_up = true;
+                    entry.fell_silent = true;
                 }
                 Answer::Done
             }
