@@ -186,9 +186,7 @@ impl Config {
     ) -> Result<Self> {
         let mut sources = Sources::new(flags, options, environment);
         let home = home(flags, &mut sources)?;
-        sources.warnings.extend(ignored::files(&home));
-        sources.add_file(&properties_path(&home))?;
-        ignored::report(&mut sources, &properties_path(&home))?;
+        add_properties_file(&mut sources, &home)?;
         let server = ServerProperties::read(&mut sources)?;
         let (bind, port, ip) = (server.bind, server.port, server.ip.or(server.inetutils_ip));
         let (members, named_by) = cluster::members(&mut sources, &home)?;
@@ -216,6 +214,7 @@ impl Config {
         let store = StoreSettings::read(&mut sources)?;
         let restore = RestoreSettings::read(&mut sources)?;
         let naming = NamingSettings::read(&mut sources)?;
+        let http = HttpLimits::read(&mut sources)?;
         let (tls, member_tls) = tls::read(&mut sources, &home)?;
         Ok(Self {
             port,
@@ -238,7 +237,7 @@ impl Config {
             store,
             restore,
             naming,
-            http: HttpLimits::read(&mut sources)?,
+            http,
             tls,
             member_tls,
             proxies,
@@ -317,6 +316,13 @@ fn address_server(sources: &mut Sources, context_path: &str) -> Result<AddressSe
         server.target = format!("{context_path}/serverlist");
     }
     Ok(server)
+}
+
+/// Adds the properties file in `home` to the sources, and warns of files and properties that have no effect.
+fn add_properties_file(sources: &mut Sources, home: &Path) -> Result<()> {
+    sources.warnings.extend(ignored::files(home));
+    sources.add_file(&properties_path(home))?;
+    ignored::report(sources, &properties_path(home))
 }
 
 /// Warns of settings that seem to ask for a cluster, or for a part of Nacos, if the node won't be that.

@@ -467,7 +467,7 @@ impl Trial<'_> {
             // A crash can undo a removal that is not stored yet. Unless a request had asked for it, the record that
             // returns is not usable.
             let is_asked_for = || {
-                let mut deeds = self.case.deeds.iter();
+                let mut deeds = self.case.deeds.iter().filter(|deed| deed.span.from <= gone.to);
                 deeds.any(|deed| matches!(deed.act, Act::Remove(_)) && deed.span.to + 1 >= unheard.start)
             };
             let is_settled = || {
