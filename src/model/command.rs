@@ -157,8 +157,8 @@ pub enum Command {
         /// Why it is presumed dead.
         cause: Presumption,
     },
-    /// Works like [`TurnHealthy`](Self::TurnHealthy), because the port has accepted a probe. That only ends a
-    /// presumption after a silence, which a takeover may have replaced by then.
+    /// Works like [`TurnHealthy`](Self::TurnHealthy), because the port has accepted a probe. Does nothing unless the
+    /// instance is presumed dead for a silent or closed port: another service may have taken that port over meanwhile.
     Reopen(InstanceKey),
 }
 

@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// Fails if a node without a store is meant for a cluster, and knows no members. Each replica would otherwise become a
 /// registry of its own. A node with a store goes on, because clients depend on it.
 pub(crate) fn check_members(config: &Config) -> Result<()> {
-    let has_store = || config.store.durability != Durability::Off && DataDir::at(&config.data_dir).has_store();
+    let has_store = || config.store.durability != Durability::Off && DataDir::at(&config.data_dir).was_used();
     match config.unmet_cluster {
         Some(sign) if !has_store() => Err(Error::Setup(format!("{sign}, but nothing names its members; {WAYS_OUT}"))),
         Some(_) | None => Ok(()),

@@ -7,7 +7,7 @@
 //!
 //! A node that runs alone only remembers the instances of connected clients. Their overrides outlast an expiry, and an
 //! update must not create them anew. For the latter, one ended instance of each service is enough, so the others go soon.
-//! After a repair of its cluster, it remembers as much as a member, and until the lost members can have learned of it.
+//! After a repair of its cluster, it remembers as much as a member, without a time limit: the lost members may return any day.
 //!
 //! The records have limits in memory and on the disk. Beyond them, those with the least [`Need`] go first, and among them the oldest.
 

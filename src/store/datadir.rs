@@ -180,8 +180,8 @@ impl DataDir {
         found
     }
 
-    /// Whether the folder has a log of any format, or what is left of one.
-    pub(crate) fn has_store(&self) -> bool {
+    /// Whether a node has ever stored data here, even if that store is damaged by now.
+    pub(crate) fn was_used(&self) -> bool {
         [layout::CURRENT, layout::GENERATION, layout::TAIL].into_iter().any(|name| !self.find(name).is_empty())
     }
 

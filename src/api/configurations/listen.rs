@@ -90,7 +90,8 @@ fn outdated<'h>(
             !table.doubts(&watch.key) || md5.is_empty() || had(variant) || variant.is_some() && had_current()
         }
         None if md5.is_empty() || table.doubts(&watch.key) => false,
-        // A member that is not current may only lack the key, so it sends the client away.
+        // A member that is behind can't tell an unknown key from one that it hasn't received yet. It counts the key as
+        // outdated, so that the client is sent to another member.
         None if table.knows(&watch.key) || standing != Standing::Current => true,
         None => {
             unknown::note(app, &watch.key, md5);

@@ -1,7 +1,7 @@
 //! Lets a node remember which instances it has taken from callers, however its process ends.
 //!
-//! A member leaves the judgement of silences to its peers while it is down. So it only notes the presumptions after a long
-//! downtime or a takeover, which no peer would tell it of.
+//! A member only notes the instances that it presumes dead after a long downtime or a takeover, because members don't
+//! send such presumptions to each other. It learns all other health from its peers when it starts.
 //!
 //! The *note* is the file `presumed-dead`, which consists of cells. A cell is a little-endian `u64`. It is zero, or has the
 //! hash of an instance, in which each [`Verdict`] inverts other bits. The file has a cell for every instance in advance,
@@ -197,6 +197,7 @@ impl Note {
         registry: &Registry,
         store: &mut Store,
     ) {
+        // If a crash undoes a removal on a member, its peers bring the removal back.
         let is_durable = (is_stored && store.is_synced()) || registry.is_member();
         let mut changed = Vec::new();
         let mut replaces_any = false;

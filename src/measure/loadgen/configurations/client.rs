@@ -19,7 +19,8 @@ use crate::os::task::erased;
 const PATH: &str = "/v1/cs/configs";
 /// How long the server may delay a long poll.
 const POLL_WAIT: Duration = Duration::from_secs(30);
-/// Listeners name another library than readers, because nacre gives a listener's own reads no "not found" for a lost text.
+/// Listeners send another `User-Agent` than readers. Otherwise nacre would take both for one client, and answer a read of a
+/// lost text with "unavailable" instead of "not found" (see `api::configurations::unknown`).
 const WAITING_HEADERS: &str = "User-Agent: Nacos-Java-Client:v1.4.8\r\nLong-Pulling-Timeout: 30000\r\n";
 /// With these headers, the server answers a long poll at once.
 const AT_ONCE_HEADERS: &str =
