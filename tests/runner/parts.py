@@ -44,6 +44,7 @@ WEIGHTS = {
     "interop java-maintainer": 0.5,
     # These run several JVMs.
     "interop defects": 2,
+    "interop deploy": 2,
     "interop faults": 2,
     "interop downtime": 1,
     "interop dubbo-*": 1,

@@ -34,6 +34,10 @@ func main() {
 		runShop(os.Args[2], os.Args[3], os.Args[4])
 		return
 	}
+	if os.Args[1] == "consumer" {
+		runConsumer(os.Args[2], os.Args[3])
+		return
+	}
 	if os.Args[1] == "probe" {
 		runProbe(os.Args[2], os.Args[3], os.Args[4])
 		return
