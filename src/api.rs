@@ -5,10 +5,10 @@
 //! ```
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
-//! `services`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or `journal`. It takes an
-//! [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command, carries it out with the
-//! private function `change`, and returns plain values. So no transport ever has a command. Conditions on the state, such
-//! as "only if the service is empty", are part of the command.
+//! `services`, `maintenances`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or
+//! `journal`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command,
+//! carries it out with the private function `change`, and returns plain values. So no transport ever has a command.
+//! Conditions on the state, such as "only if the service is empty", are part of the command.
 //!
 //! Every change passes the list in `checks`. On a member, `forwarding` decides which node handles a request, and
 //! `unrepeated` waits for the peers.
@@ -31,6 +31,7 @@ pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod fitness;
+pub(crate) mod former;
 pub(crate) mod forwarding;
 mod health_checks;
 pub(crate) mod incidents;
@@ -39,6 +40,7 @@ pub(crate) mod inventory;
 pub(crate) mod journal;
 pub(crate) mod kit;
 pub(crate) mod live;
+pub(crate) mod maintenances;
 pub(crate) mod members;
 pub(crate) mod misses;
 pub(crate) mod namespaces;

@@ -13,9 +13,11 @@ mod man;
 pub(crate) mod migrate;
 pub(crate) mod notify;
 mod offline;
+mod online;
 mod remote;
 pub(crate) mod serve;
 mod services;
+mod site;
 mod status;
 pub(crate) mod store;
 mod terminal;
@@ -35,7 +37,8 @@ use self::configs::flags::ConfigsFlags;
 use self::journal::flags::JournalFlags;
 use self::migrate::flags::MigrateFlags;
 use self::notify::NotifyCommand;
-use self::offline::AddressFlags;
+use self::offline::OfflineFlags;
+use self::online::OnlineFlags;
 use self::services::ServicesFlags;
 use self::status::StatusFlags;
 use self::store::StoreFlags;
@@ -80,10 +83,10 @@ enum Command {
     Services(ServicesFlags),
     /// Take all instances at an address offline
     #[command(after_long_help = offline::HELP)]
-    Offline(AddressFlags),
+    Offline(OfflineFlags),
     /// Put all instances at an address back online
-    #[command(after_long_help = offline::HELP)]
-    Online(AddressFlags),
+    #[command(after_long_help = online::HELP)]
+    Online(OnlineFlags),
     /// Print a configuration, or check and apply them from files
     #[command(after_long_help = configs::flags::HELP)]
     Configs(Box<ConfigsFlags>),
@@ -168,8 +171,8 @@ pub fn run() -> ExitCode {
         Command::Serve { flags, start } => serve::command(*flags, &start),
         Command::Status(flags) => exit::code_as_grep(status::run(&flags)),
         Command::Services(flags) => exit::code_as_grep(services::run(&flags)),
-        Command::Offline(flags) => exit::code_as_grep(offline::run(&flags, false)),
-        Command::Online(flags) => exit::code_as_grep(offline::run(&flags, true)),
+        Command::Offline(flags) => exit::code_as_grep(offline::run(&flags)),
+        Command::Online(flags) => exit::code_as_grep(online::run(&flags)),
         Command::Configs(flags) => exit::code_as_grep(configs::run(&flags)),
         Command::Migrate(flags) => migrate::command(&flags),
         Command::Journal(flags) => exit::code(journal::run(&flags, &mut io::stdout().lock(), &mut io::stderr())),

@@ -106,6 +106,12 @@ impl Reply {
         message.unwrap_or_else(|| String::from_utf8_lossy(&self.body).into_owned())
     }
 
+    /// Returns the server's explanation without the frame that Nacos puts around it.
+    pub(crate) fn reason(&self) -> String {
+        let text = self.explanation();
+        text.strip_prefix("caused: ").and_then(|inner| inner.strip_suffix(';')).unwrap_or(&text).to_owned()
+    }
+
     /// Returns the state of a server, if this is one. Nacos 3 puts it into an envelope.
     pub(crate) fn state(&self) -> Option<Value> {
         let json = self.json().filter(|_| self.is_ok())?;
@@ -307,6 +313,16 @@ impl Client {
         self.send(
             self.http.fresh.post(self.url(&self.context, target)).header(CONTENT_TYPE, "application/json").body(body),
         )
+    }
+
+    /// Sends a POST request that has its parameters in the `target`, and never repeats it.
+    pub(crate) fn post_query(&self, target: &str) -> Result<Reply, Fault> {
+        self.send(self.http.fresh.post(self.url(&self.context, target)))
+    }
+
+    /// Sends a DELETE request, and never repeats it.
+    pub(crate) fn delete(&self, target: &str) -> Result<Reply, Fault> {
+        self.send(self.http.fresh.delete(self.url(&self.context, target)))
     }
 
     /// Sends a PUT request that has its parameters in the `target`, and never repeats it. It uses a connection of an

@@ -28,6 +28,7 @@ mod instance;
 mod journal;
 mod landing;
 pub(crate) mod login;
+mod maintenances;
 mod namespaces;
 mod online;
 mod overview;

@@ -43,6 +43,11 @@ pub mod console {}
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/instances.md"))]
 pub mod instances {}
 
+/// Rolling deploys that fail no call.
+///
+#[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/deploying.md"))]
+pub mod deploying {}
+
 /// Publishing and rolling back configurations, and gray releases.
 ///
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/configurations.md"))]

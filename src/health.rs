@@ -33,7 +33,7 @@ use crate::commit::Commit;
 use crate::error::{Error, Result};
 use crate::model::InstanceKey;
 use crate::model::age::PAUSE_MS;
-use crate::model::clock::AwakeClock;
+use crate::model::clock::{AwakeClock, TICK_MS};
 use crate::model::settings::Switches;
 use crate::registry::{Before, Change, Listing, Registry, Service, Slot};
 use checks::Checks;
@@ -44,9 +44,6 @@ use expiry::{Expirations, Expiry};
 use sweep::Sweep;
 use takeover::Takeovers;
 
-/// Interval in ms at which a thread checks whether instances have expired. It also advances the awake clock, which
-/// stands still while the process is suspended.
-pub const TICK_MS: u64 = 50;
 /// The clock for heartbeats advances by at most this many ms at once. If more time has passed, the process was
 /// suspended in between. That time must not count, because no heartbeats could arrive.
 const MAX_STEP_MS: u64 = 500;

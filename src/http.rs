@@ -37,6 +37,7 @@ mod inventory;
 pub(crate) mod journal;
 mod like_2;
 mod long_line;
+mod maintenances;
 pub(crate) mod ns;
 mod outgoing;
 mod paging;

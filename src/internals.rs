@@ -56,8 +56,8 @@ pub mod grpc {
 
 /// The timers of heartbeats.
 pub mod health {
-    pub use crate::health::TICK_MS;
     pub use crate::health::expiry::{Expirations, Expiry};
+    pub use crate::model::clock::TICK_MS;
 }
 
 /// The table of routes, and the parser of parameters.

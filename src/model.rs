@@ -27,6 +27,7 @@ pub(crate) mod journal;
 pub(crate) mod kind;
 pub(crate) mod labels;
 pub(crate) mod lifetime;
+pub(crate) mod maintenance;
 pub(crate) mod member;
 mod metadata;
 pub(crate) mod minimum;
@@ -62,6 +63,7 @@ pub use durability::Durability;
 pub(crate) use durability::OnFailure;
 use fact::Version;
 use lifetime::Lifetime;
+use maintenance::{Maintenance, MaintenanceKey};
 pub use metadata::Metadata;
 pub(crate) use metadata::Text;
 use subscription::{Subscription, SubscriptionKey};
@@ -427,6 +429,8 @@ pub enum Row {
     Subscription(SubscriptionKey, Option<Arc<Subscription>>),
     /// A configuration, an entry of its history, or a piece of its text.
     Configuration(RecordKey, Option<Record>),
+    /// Keeps the instances of a service at one address from callers. It stays when the service is removed.
+    Maintenance(MaintenanceKey, Option<Arc<Maintenance>>),
 }
 
 /// The key of a [`Row`]. If two rows have the same key, the later row replaces the earlier one.
@@ -439,6 +443,7 @@ pub(crate) enum RowKey {
     Setting(settings::SettingKey),
     Subscription(SubscriptionKey),
     Configuration(RecordKey),
+    Maintenance(MaintenanceKey),
 }
 
 impl Row {
@@ -451,6 +456,7 @@ impl Row {
             Row::Setting(key, _) => RowKey::Setting(key.clone()),
             Row::Subscription(key, _) => RowKey::Subscription(key.clone()),
             Row::Configuration(key, _) => RowKey::Configuration(key.clone()),
+            Row::Maintenance(key, _) => RowKey::Maintenance(key.clone()),
         }
     }
 
@@ -477,6 +483,7 @@ impl Row {
             Row::Setting(_, value) => value.is_none(),
             Row::Subscription(_, value) => value.is_none(),
             Row::Configuration(_, value) => value.is_none(),
+            Row::Maintenance(_, value) => value.is_none(),
         }
     }
 
@@ -489,6 +496,7 @@ impl Row {
             Row::Setting(key, _) => Row::Setting(key.clone(), None),
             Row::Subscription(key, _) => Row::Subscription(key.clone(), None),
             Row::Configuration(key, _) => Row::Configuration(key.clone(), None),
+            Row::Maintenance(key, _) => Row::Maintenance(key.clone(), None),
         }
     }
 }

@@ -35,6 +35,7 @@ pub(crate) mod list;
 pub(crate) mod listeners;
 pub(crate) mod packet;
 pub(crate) mod pushable;
+mod receipt;
 pub(crate) mod sender;
 pub(crate) mod socket;
 pub(crate) mod state;
@@ -65,6 +66,8 @@ use crate::model::subscription::{Subscription, SubscriptionKey};
 use crate::registry::Change;
 use crate::wire::push::Subscriber;
 pub(crate) use costs::Costs;
+use receipt::Receipt;
+pub(crate) use receipt::Recipient;
 pub(crate) use sender::Sender;
 use state::{Counters, State};
 use streams::Streams;
@@ -175,6 +178,7 @@ impl Push {
         let is_reached = state.deaf.asked(key.to, now_ms);
         if let Some(known) = state.subscriptions.renewed(&service, &key, now_ms) {
             known.proof = proof;
+            known.receipt = Receipt::Confirmed;
             return is_reached && !known.is_too_large;
         }
         let source = request.peer.to_canonical();
@@ -270,10 +274,14 @@ impl Push {
         }
         let mut changed = HashSet::new();
         for change in changes {
+            if let Some(service) = change.withdrawal() {
+                self.state().subscriptions.note_withdrawal(service.key());
+            }
             match change {
                 Change::Put { service, .. }
                 | Change::Removed { service, .. }
                 | Change::Unchanged { service }
+                | Change::Maintenance { service, .. }
                 | Change::Presumption { service } => {
                     if !changed.contains(service.key()) {
                         changed.insert(service.key().clone());
@@ -335,6 +343,13 @@ impl Push {
         for (service, key, one) in self.state().subscriptions.iter() {
             visit(service, key, &one.subscription, !one.lacks_list);
         }
+    }
+
+    /// Returns the subscribers of one service, over UDP and gRPC.
+    pub(crate) fn recipients(&self, service: &ServiceKey) -> Vec<Recipient> {
+        let mut all = self.0.streams.recipients(service);
+        all.extend(self.state().subscriptions.recipients(service));
+        all
     }
 
     /// Returns all services that have subscriptions, each with the number of its subscribers over UDP and gRPC.

@@ -19,7 +19,7 @@
 //! These rules always apply:
 //! - Only the committer applies rows. Any number of threads read at the same time.
 //! - The registry does no I/O, reads no clock and never awaits. Callers pass the current time as an argument.
-//! - Applying a row costs the same however many instances the service has.
+//! - Applying a row costs the same however many instances the service has, except for a maintenance.
 //! - Times in ms come from the [`AwakeClock`](crate::model::clock::AwakeClock), which stands still while the process is
 //!   paused. The exceptions are times in Unix ms, and their comments say so.
 //! - Memory use follows the number of registered instances. A namespace exists as long as it has a service, and tables
@@ -39,6 +39,7 @@ mod listing;
 mod lists;
 mod loader;
 mod machines;
+mod maintenances;
 mod names;
 mod namespace;
 mod newcomers;
@@ -67,6 +68,7 @@ pub(crate) use listing::{Listed, Listing};
 pub(crate) use lists::ServiceView;
 pub use lists::{ListForm, ListKey};
 pub(crate) use loader::{Loader, Rest};
+pub(crate) use maintenances::Maintenances;
 pub(crate) use names::{check_cluster_name, check_service_name, is_cluster_name, is_service_name};
 pub(crate) use names::{check_storable_name, is_storable_name};
 pub(crate) use namespace::Namespace;
@@ -121,6 +123,7 @@ pub struct Registry {
     subscriptions: Subscriptions,
     /// The texts that clients publish and read, with their history.
     configurations: Configurations,
+    maintenances: Maintenances,
     /// Ephemeral instances that were removed or that expired during the last day.
     unlisted: Unlisted,
     /// Finds an instance whose client has written its host in another form than a request does.
@@ -317,11 +320,12 @@ impl Registry {
     /// Returns the number of rows that don't belong to configurations.
     pub(crate) fn other_row_count(&self) -> usize {
         let of_services = self.settings_rows.load(Ordering::Relaxed) + self.instance_count();
-        self.settings.keys().len() + of_services + self.subscriptions.count() + self.unlisted.len()
+        let beside_services = self.subscriptions.count() + self.unlisted.len() + self.maintenances.count();
+        self.settings.keys().len() + of_services + beside_services
     }
 
     /// Returns the data that are equal on all members of a cluster, because Raft replicates them: settings,
-    /// persistent instances and configurations.
+    /// maintenances, persistent instances and configurations.
     pub(crate) fn agreed_rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for table in Table::with_rows(RowKind::is_agreed) {
@@ -330,6 +334,9 @@ impl Registry {
                 Table::Services => rows.extend(self.services().iter().flat_map(|service| service.agreed_rows())),
                 Table::Configurations => {
                     rows.extend(self.configurations.keys().into_iter().filter_map(|key| self.configurations.row(key)));
+                }
+                Table::Maintenances => {
+                    rows.extend(self.maintenances.all().into_iter().map(|(key, one)| Row::Maintenance(key, Some(one))));
                 }
                 Table::Unlisted | Table::Subscriptions => {}
             }
@@ -474,7 +481,7 @@ impl Registry {
                 self.unlisted.remove(&key);
                 self.note_spelling(&key, true);
                 let service = found.service.unwrap_or_else(|| self.ensure_service(&key.service));
-                let (slot, before) = service.put(&key, found.slot, instance, now_ms, renew);
+                let (slot, before) = service.put(&key, found.slot, instance, now_ms, renew, &self.maintenances);
                 if matches!(before, Before::Missing) {
                     self.instances.fetch_add(1, Ordering::Relaxed);
                 }
@@ -518,6 +525,7 @@ impl Registry {
                 None
             }
             Row::Configuration(key, record) => self.configurations.apply(key, record).map(Change::Configuration),
+            Row::Maintenance(key, maintenance) => self.apply_maintenance(key, maintenance),
             Row::Subscription(key, subscription) => {
                 self.subscriptions.apply(key, subscription);
                 None

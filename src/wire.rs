@@ -30,6 +30,7 @@ pub(crate) mod json;
 mod lenient;
 pub(crate) mod like_2;
 pub(crate) mod list;
+pub(crate) mod maintenance;
 pub(crate) mod member;
 pub(crate) mod metadata;
 pub(crate) mod namespace;

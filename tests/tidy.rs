@@ -130,7 +130,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("cli::remote", &["client", "wire::inventory"]),
     ("cli::status", &["wire::inventory"]),
     ("cli::services", &["wire::inventory"]),
-    ("cli::offline", &["wire::inventory"]),
+    ("cli::site", &["client", "wire"]),
+    ("cli::offline", &["settings::span", "wire"]),
+    ("cli::online", &["settings::span", "wire"]),
     ("cli::journal", &["client", "settings", "journal"]),
     (
         "internals",

@@ -321,7 +321,7 @@ fn compare(node: &impl Node, asked: &[ServiceKey], mut sights: Vec<Sight>) -> Re
     let changes = from_ms.and_then(|ms| read(ms).ok()).unwrap_or_default();
     misses::explain_outages(node, &mut entries);
     let mut board = board.lock();
-    suspects::name(&mut board, &mut entries, &listened, &changes);
+    suspects::name(&mut board, &mut entries, &listened, &changes, node.registry().maintenances());
     publish(journal, &mut board, entries);
     Ok(())
 }

@@ -13,6 +13,7 @@ use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::fitness::Unfit;
+use super::former::Former;
 use super::kit::recovery::Roll;
 use super::live::LiveSettings;
 use super::records::Console;
@@ -140,6 +141,7 @@ pub(crate) struct App {
     pub(crate) journal_settings: JournalSettings,
     pub(crate) outsiders: outsiders::Shared,
     pub(super) lapse: Lapse,
+    pub(super) former: Former,
     pub(super) logouts: logouts::File,
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
@@ -201,6 +203,7 @@ impl App {
             own_names,
             traffic: parts.traffic,
             actuator: Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect: parts.collect },
+            former: Former::restore(&config.data_dir, parts.console.restart.report.created),
             console: parts.console,
             switch_lookup: parts.switch_lookup,
             store_settings: config.store.clone(),

@@ -75,6 +75,11 @@ pub(super) async fn admit_instance(app: &App, admitted: &Admitted, key: &Instanc
     Ok(())
 }
 
+/// Whether the caller could have a health check aimed at `host`.
+pub(super) async fn may_connect(app: &App, admitted: &Admitted, host: &str) -> bool {
+    check_hosts(app, admitted, BTreeSet::from([host])).await.is_ok()
+}
+
 async fn check_hosts(app: &App, admitted: &Admitted, hosts: BTreeSet<&str>) -> Result<()> {
     if !app.allowed_networks.is_empty() || may_aim_inwards(app, admitted) {
         return Ok(());

@@ -25,7 +25,7 @@ pub use updates::Verb;
 use super::services::check_format;
 use crate::api::current::{self, Standing};
 use crate::api::kit::recovery;
-use crate::api::{self, Admitted, App};
+use crate::api::{self, Admitted, App, maintenances};
 use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
@@ -197,10 +197,14 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, ver
             stale => return Err(stale.refusal()),
         }
     }
+    let put_online = if request.only_enables() { Some(request.key.clone()) } else { None };
     for command in request.updates(&app.registry, verb)? {
         api::change(app, admitted, command).await?;
     }
-    Ok(())
+    match put_online {
+        Some(key) => Box::pin(maintenances::end_for(app, admitted, &key)).await,
+        None => Ok(()),
+    }
 }
 
 /// Fails unless an instance of any kind has the address in `request`.

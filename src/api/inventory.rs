@@ -3,13 +3,14 @@
 //! Unlike the lists of clients, these answers include offline instances, no protect threshold changes them, and a wrong
 //! name raises no alarm. Each may look at all instances of a namespace, so it is slow work.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::instances::lists::Slot;
 use super::journal::may_see;
 use super::services::{self, Service};
 use super::survey::Replies;
-use super::{Admitted, App};
+use super::{Admitted, App, maintenances};
 use crate::alarms::misses;
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::error::{Error, Result};
@@ -32,26 +33,39 @@ impl Scope {
 }
 
 /// Fails while a starting member lacks its data, because the caller would take a part for the whole.
-fn check_loaded(app: &App) -> Result<()> {
+pub(super) fn check_loaded(app: &App) -> Result<()> {
     app.obstacle().map_or(Ok(()), |obstacle| Err(Error::Unavailable(obstacle.into())))
 }
 
 pub(crate) fn list(app: &App, admitted: &Admitted, scope: &Scope) -> Result<Vec<ServiceCounts>> {
-    let count = |service: &Arc<Service>| ServiceCounts {
-        service: name_of(service.key()),
-        usable_instances: service.count_usable(|_| true),
-        instances: service.len(),
-    };
-    Ok(scope.services(app, admitted)?.iter().map(count).collect())
+    let mut all = BTreeMap::new();
+    for service in scope.services(app, admitted)? {
+        let counts = ServiceCounts {
+            service: name_of(service.key()),
+            usable_instances: service.count_usable(|_| true),
+            instances: service.len(),
+            maintenances: Vec::new(),
+        };
+        all.insert(service.key().name.clone(), counts);
+    }
+    let in_group = |one: &shape::Maintenance| scope.group.as_ref().is_none_or(|group| *group == one.service.group_name);
+    for one in maintenances::list(app, admitted, Some(&scope.namespace)).into_iter().filter(in_group) {
+        // A maintenance outlasts its service.
+        let service = one.service.clone();
+        let entry = all.entry(service.grouped().into());
+        let absent = ServiceCounts { service, usable_instances: 0, instances: 0, maintenances: Vec::new() };
+        entry.or_insert(absent).maintenances.push(one);
+    }
+    Ok(all.into_values().collect())
 }
 
 /// Returns the instances at a host in any of its spellings, on one port or on all.
 pub(crate) fn at(app: &App, admitted: &Admitted, scope: &Scope, host: &str, port: Option<i32>) -> Result<Vec<Found>> {
-    let is_there = |slot: &Slot| is_at(slot, host, port);
     let mut found = Vec::new();
     for service in scope.services(app, admitted)? {
         let name = || name_of(service.key());
-        found.extend(instances(&service, is_there).into_iter().map(|instance| Found { service: name(), instance }));
+        let there = service.slots().into_iter().filter(|slot| is_at(slot, host, port));
+        found.extend(describe_all(there.collect()).into_iter().map(|instance| Found { service: name(), instance }));
     }
     Ok(found)
 }
@@ -77,7 +91,7 @@ pub(crate) fn service_at(
         .map(|one| name_of(one.key()))
 }
 
-/// Describes a service if it exists. The `replies` name its subscribers.
+/// Describes a service if it exists or has a maintenance. The `replies` name its subscribers.
 pub(crate) fn service(
     app: &App,
     admitted: &Admitted,
@@ -85,7 +99,11 @@ pub(crate) fn service(
     replies: Replies,
 ) -> Result<Option<shape::Service>> {
     check_loaded(app)?;
-    let Some(service) = app.registry.find_service(key) else { return Ok(None) };
+    let service = app.registry.find_service(key);
+    let maintenances = maintenances::of_service(app, key);
+    if service.is_none() && maintenances.is_empty() {
+        return Ok(None);
+    }
     let may_see_subscribers = admitted.would_have(app, READ_NAMESPACE, || Names::group(&key.namespace, "*"));
     let survey = replies.join(app);
     let subscribers = survey.subscribers.into_iter().map(|(_, one)| Subscriber {
@@ -96,7 +114,8 @@ pub(crate) fn service(
     });
     Ok(Some(shape::Service {
         service: name_of(key),
-        instances: instances(&service, |_| true),
+        instances: describe_all(service.map(|service| service.slots()).unwrap_or_default()),
+        maintenances,
         subscribers: if may_see_subscribers { Some(subscribers.collect()) } else { None },
         missing_members: survey.gaps.iter().map(|(member, _)| member.to_string()).collect(),
     }))
@@ -115,12 +134,10 @@ fn named(Subject { namespace, group, name, .. }: Subject) -> Name {
     Name { namespace_id: namespace, group_name: group, name }
 }
 
-fn instances(service: &Service, is_wanted: impl Fn(&Slot) -> bool) -> Vec<shape::Instance> {
-    let mut slots = service.slots();
-    slots.retain(|slot| is_wanted(slot));
+pub(super) fn describe_all(mut slots: Vec<Arc<Slot>>) -> Vec<shape::Instance> {
     slots.sort_unstable_by(|a, b| (a.ip(), a.port(), a.cluster()).cmp(&(b.ip(), b.port(), b.cluster())));
     let describe = |slot: &Arc<Slot>| {
-        let instance = slot.instance();
+        let instance = slot.shown();
         let pairs = instance.metadata.iter().flat_map(Metadata::iter);
         shape::Instance {
             ip: slot.ip().to_owned(),
@@ -130,6 +147,7 @@ fn instances(service: &Service, is_wanted: impl Fn(&Slot) -> bool) -> Vec<shape:
             usable: instance.is_usable(),
             healthy: instance.healthy,
             enabled: instance.enabled,
+            maintenance: slot.is_under_maintenance(),
             weight: instance.weight,
             metadata: pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
         }

@@ -4,7 +4,7 @@
 
 use super::incidents::{self, Form};
 use super::inventory::name_of;
-use super::{Admitted, App, configurations, current, journal, members, room, services};
+use super::{Admitted, App, configurations, current, journal, maintenances, members, room, services};
 use crate::alarms::Node as _;
 use crate::auth::access::{Action, Names, READ};
 use crate::model::journal::{Kind, Subject};
@@ -13,8 +13,8 @@ use crate::model::status::ServerStatus;
 use crate::wire::inventory::{Counts, Incident, Member, NodeAlert, Start, Status};
 use crate::wire::member::state_word;
 
-/// Returns the status. Its counts and incidents are those that the caller may read, in one `namespace` or in all. This
-/// looks at every instance, so it is slow work.
+/// Returns the status. Its counts, incidents and maintenances are those that the caller may read, in one `namespace` or
+/// in all. This looks at every instance, so it is slow work.
 pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Status {
     let reason = app.unready();
     Status {
@@ -29,6 +29,7 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
         last_start: last_start(app),
         incidents: open_incidents(app, admitted, namespace),
         node_alerts: node_alerts(app, admitted),
+        maintenances: maintenances::list(app, admitted, namespace),
     }
 }
 

@@ -67,6 +67,7 @@ pub(crate) fn subscribe(app: &App, _: &Admitted, outbox: &Arc<Outbox>, topic: &T
         return Err(Error::Input(format!("the names may have {MAX_TOPIC_BYTES} bytes together")));
     }
     let is_subscribed = app.push.streams().subscribe(outbox, topic.clone(), app.clock.now_ms());
+    app.former.arrival.notify_one();
     if is_subscribed { Ok(()) } else { Err(Error::Limit("too many subscriptions".into())) }
 }
 

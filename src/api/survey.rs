@@ -14,6 +14,7 @@ pub(crate) mod machines;
 pub(crate) mod report;
 
 use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,11 +26,13 @@ use tokio::time::timeout;
 use super::balance::Load;
 use super::clients::Clients;
 use super::configurations::listen::Listening;
+use super::maintenances::{returns, spread};
 use super::{Admitted, App};
 use crate::alarms::incidents::Sight;
 use crate::alarms::notifications::Progress;
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
 use crate::model::check::FailedCheck;
+use crate::model::configuration::Key;
 use crate::model::member::State;
 use crate::wire::json;
 use crate::wire::push::Subscriber;
@@ -67,6 +70,11 @@ pub(crate) struct Survey {
     pub(crate) machines: BTreeMap<Host, Vec<(Arc<str>, User)>>,
     pub(crate) failed_check: Option<(Arc<str>, FailedCheck)>,
     pub(crate) listeners: Vec<(Arc<str>, Listening)>,
+    /// The listeners from before the start of a member that are not back. `None` stands for unknown ones.
+    pub(super) awaited_listeners: Vec<(Key, Option<IpAddr>)>,
+    pub(super) withdrawals: Vec<(Arc<str>, spread::Progress)>,
+    /// Those of this node come first.
+    pub(super) returns: Vec<(Arc<str>, returns::Sighting)>,
     pub(super) wanted_clients: Clients,
     pub(super) sights: Vec<Sight>,
     pub(crate) loads: Vec<(Arc<str>, Load)>,
@@ -85,6 +93,9 @@ impl Survey {
         for (id, client) in report.wanted_clients {
             self.wanted_clients.entry(id).or_default().join(client);
         }
+        self.awaited_listeners.extend(report.awaited_listeners);
+        self.withdrawals.extend(report.withdrawals.into_iter().map(|one| (member.clone(), one)));
+        self.returns.extend(report.returns.into_iter().map(|one| (member.clone(), one)));
         self.sights.extend(report.sights);
         self.loads.extend(report.load.map(|load| (member.clone(), load)));
         for (host, users) in report.machines {

@@ -47,7 +47,7 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
             let mut request = sources::request(&server, flags, source, options, !no_gitignore)?;
             let plan = server.plan(&mut request)?;
             screen.plan(&plan);
-            let (verdict, refusals) = (verdict_of(plan.changes_nothing()), check_refusals(&plan));
+            let (verdict, refusals) = (Verdict::of(plan.changes_nothing()), check_refusals(&plan));
             screen.result(plan, false, json!({}));
             refusals.map(|()| verdict)
         }
@@ -125,10 +125,6 @@ fn name_configurations(server: &Server, namespace: Option<String>, screen: &Scre
     screen.remark("the console shows all configurations, and `nacre configs pull DIR` writes them to files");
 }
 
-fn verdict_of(is_good: bool) -> Verdict {
-    if is_good { Verdict::Good } else { Verdict::Bad }
-}
-
 fn check_refusals(plan: &Plan) -> Result<()> {
     let Some(first) = plan.entries.iter().find_map(|entry| entry.refusal()) else { return Ok(()) };
     let others = plan.count(Action::Refused) - 1;
@@ -178,5 +174,5 @@ fn apply(
     let (count, behind) = watch.finish(change.timeout);
     screen.listeners(count, &behind);
     screen.result(plan, changes, json!({ "listeners": count, "behind": behind }));
-    Ok(verdict_of(behind.is_empty()))
+    Ok(Verdict::of(behind.is_empty()))
 }

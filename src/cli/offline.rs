@@ -1,202 +1,193 @@
-//! Carries out `nacre offline` and `nacre online`, which set `enabled` for all instances at an address.
-//!
-//! The command finds the instances, and changes each with a request of its own. So the API applies its usual rights and
-//! rules, and one instance may fail while the others change.
+//! Carries out `nacre offline`, which takes all instances at an address from callers, and may wait until those know.
 
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::thread;
+use std::collections::BTreeSet;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::remote::{Remote, ServiceFlags, target};
+use super::site::{AddressFlags, PAUSE, Progress, Report, SiteClient};
 use super::terminal;
-use crate::error::Result;
-use crate::model::address::{ip_of, with_port};
-use crate::model::plural::counted;
+use crate::error::{Error, Refusal, Result};
+use crate::model::maintenance::MAX_REASON_CHARS;
+use crate::model::plural::{counted, some_of};
 use crate::model::verdict::Verdict;
-use crate::wire::inventory::Found;
+use crate::settings::span::span;
+use crate::wire::inventory::Name;
+use crate::wire::maintenance::{Site, Spread};
 
-/// Text below the help of both commands.
+/// Text below the help of this command.
 pub(super) const HELP: &str = "\
-An offline instance stays registered, but callers no longer get it. Both commands change nothing
-else, and print the instances that they have changed.
+This begins a maintenance for each service that has an instance at the address. The instances stay
+registered, but callers no longer get them, also after a restart, until `nacre online`.
 
 Examples:
-  nacre offline 10.0.3.9                       all instances of a machine, in all services
-  nacre online 10.0.3.9:8080 --namespace prod  those of one process
+  nacre offline 10.0.3.9:8080 --wait                       before a deploy
+  nacre offline 10.0.3.9 --namespace '*' --reason kernel   a whole machine
+  nacre offline 10.0.3.9:8080 --until-restart --wait       in a hook of Kubernetes
 
 Exit codes:
-  0  all instances at the address are in the wanted state
-  1  there is no instance at the address, or one can't be changed
+  0  all instances at the address are offline, and with --wait, their callers know
+  1  there is no instance at the address, one can't be changed, or other namespaces have it too;
+     with --wait: it is the last usable one of a service, or subscribers stay behind
   2  another error; one line on standard error says what";
 
-/// This many changes are under way at once, so that they share the waits for disks and peers.
-const PARALLEL: usize = 32;
-
 #[derive(Debug, clap::Args)]
-pub(super) struct AddressFlags {
-    /// Address of the instances; with a port, write an IPv6 address in brackets
-    #[arg(value_name = "IP[:PORT]", value_parser = address)]
-    address: Address,
+pub(super) struct OfflineFlags {
     #[command(flatten)]
-    common: ServiceFlags,
+    place: AddressFlags,
+    /// Why the instances are offline; status, services and the console show it
+    #[arg(long, value_name = "TEXT", value_parser = reason, conflicts_with = "until_restart")]
+    reason: Option<String>,
+    /// Set Nacos' enabled=false, which ends with the process, instead of beginning a maintenance
+    #[arg(long)]
+    until_restart: bool,
+    /// Return when all subscribers have a list without the address, and --settle has passed
+    #[arg(long)]
+    wait: bool,
+    /// How long the callers' own caches may keep the address after that
+    #[arg(long, value_name = "SPAN", value_parser = span, default_value = "40s", requires = "wait")]
+    settle: Duration,
+    /// How long --wait waits for the subscribers
+    #[arg(long, value_name = "SPAN", value_parser = span, default_value = "2m", requires = "wait")]
+    timeout: Duration,
+    /// Let --wait take the last usable instance of a service too
+    #[arg(long)]
+    force: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Address {
-    host: String,
-    port: Option<u16>,
+fn reason(text: &str) -> Result<String, String> {
+    let is_short = text.chars().count() <= MAX_REASON_CHARS;
+    if is_short { Ok(text.to_owned()) } else { Err(format!("it may have {MAX_REASON_CHARS} characters")) }
 }
 
-/// Instances may also be registered under a host name.
-fn address(text: &str) -> Result<Address, &'static str> {
-    let (host, port) = match text.rsplit_once(':') {
-        Some((host, port)) if ip_of(text).is_none() => {
-            (host, Some(port.parse().map_err(|_| "the port must be a number up to 65535")?))
-        }
-        _ => (text, None),
-    };
-    let is_name = host.contains(char::is_alphabetic) && host.chars().all(|c| c.is_alphanumeric() || ".-_".contains(c));
-    if ip_of(host).is_none() && !is_name {
-        return Err("it must be an IP address or a host name, such as 10.0.3.9 or 10.0.3.9:8080");
-    }
-    Ok(Address { host: host.to_owned(), port })
-}
-
-/// The verdict is bad if there is no instance at the address, or if one can't be changed.
-pub(super) fn run(AddressFlags { address, common: flags }: &AddressFlags, enabled: bool) -> Result<Verdict> {
-    let remote = Remote::find(&flags.server)?;
-    let namespace = remote.enter(flags.namespace.as_deref())?;
-    let port = address.port.map(|port| port.to_string()).unwrap_or_default();
-    let params = [flags.scope(&namespace), [("ip", &address.host), ("port", &port)]].concat();
-    let found: Vec<Found> = remote.get("/v1/inventory/instances", &params)?;
-    if found.is_empty() {
-        let address = address.port.map_or_else(|| address.host.clone(), |port| with_port(&address.host, port.into()));
-        let advice = remote.near(&params).map(|found| {
-            let (flag, value) = if found.namespace_id == namespace {
-                ("--group", &found.group_name)
-            } else {
-                ("--namespace", &found.namespace_id)
-            };
-            format!(", but {found} has one; use {flag} {}", terminal::argument(value))
-        });
-        terminal::remark(&format!(
-            "there is no instance at {address} in {}{}",
-            flags.place(),
-            advice.unwrap_or_default()
-        ));
+pub(super) fn run(flags: &OfflineFlags) -> Result<Verdict> {
+    let client = SiteClient::enter(&flags.place, flags.wait)?;
+    let before = client.site()?;
+    if before.services.is_empty() {
+        client.remark_nothing(&before);
         return Ok(Verdict::Bad);
     }
-    let (unchanged, due): (Vec<_>, Vec<_>) = found.into_iter().partition(|one| one.instance.enabled == enabled);
-    let (mut changed, mut failed) = (Vec::new(), Vec::new());
-    for (result, mut one) in change_all(&remote, &due, enabled).into_iter().zip(due) {
-        match result {
-            Ok(()) => {
-                one.instance.enabled = enabled;
-                one.instance.usable = enabled && one.instance.healthy && one.instance.weight > 0.0;
-                changed.push(one);
+    let mut report = Report::new(&client, &before, false);
+    if let Some(refusal) = take_offline(&client, flags, &before, &mut report) {
+        terminal::remark(&format!("{}; --force takes it offline all the same", refusal.message()));
+        report.fail_all(&before, refusal.message());
+        report.print_json(&before, json!({}))?;
+        return Ok(Verdict::Bad);
+    }
+    let after = client.site()?;
+    report.print_text(&after)?;
+    remark_emptied(&client, &before, &after);
+    let is_whole = client.remark_other_namespaces(&after) & report.remark_failures();
+    if !flags.wait || report.has_failures() {
+        report.print_json(&after, json!({}))?;
+        return Ok(Verdict::of(is_whole));
+    }
+    let services: Vec<Name> = before.services.into_iter().map(|share| share.service).collect();
+    let Spread { subscribers, behind, .. } = wait(&client, flags, &services);
+    behind.iter().for_each(|sentence| terminal::remark(sentence));
+    report.print_json(&after, json!({ "subscribers": subscribers, "behind": behind }))?;
+    Ok(Verdict::of(is_whole && behind.is_empty()))
+}
+
+/// Begins the maintenances, or sets `enabled=false`. Returns the refusal if the guard has kept all as it is.
+fn take_offline(
+    client: &SiteClient<'_>,
+    flags: &OfflineFlags,
+    before: &Site,
+    report: &mut Report<'_>,
+) -> Option<Error> {
+    let keeps_last = flags.wait && !flags.force;
+    if !flags.until_restart {
+        let error = match client.begin(flags.reason.as_deref().unwrap_or_default(), keeps_last) {
+            Ok(changed) => {
+                report.note_denied(before, &changed.denied);
+                return None;
             }
-            Err(reason) => failed.push((one, reason)),
-        }
-    }
-    let state = if enabled { "online" } else { "offline" };
-    terminal::print(&if flags.json {
-        let failed: Vec<_> = failed.iter().map(|(one, reason)| json!({ "instance": one, "reason": reason })).collect();
-        terminal::json(&json!({ "changed": changed, "unchanged": unchanged, "failed": failed }))
-    } else {
-        text(&changed, unchanged.len(), state)
-    })?;
-    if enabled {
-        remark_unusable(changed.iter().chain(&unchanged));
-    }
-    let Some((Found { service, instance }, reason)) = failed.first() else { return Ok(Verdict::Good) };
-    let more = if failed.len() > 1 { format!(" and {} more", failed.len() - 1) } else { String::new() };
-    let address = with_port(&instance.ip, instance.port);
-    terminal::remark(&format!("can't set {address} of {service}{more} {state}: {reason}"));
-    Ok(Verdict::Bad)
-}
-
-/// Says which online instances still get no calls.
-fn remark_unusable<'f>(online: impl Iterator<Item = &'f Found>) {
-    let mut unusable = online.filter(|one| !one.instance.usable);
-    let Some(Found { service, instance }) = unusable.next() else { return };
-    let why = if instance.healthy { "has the weight 0" } else { "is unhealthy" };
-    let more = match unusable.count() {
-        0 => String::new(),
-        count => format!("; {count} more can't be used either"),
-    };
-    terminal::remark(&format!("{} of {service} is online, but {why}{more}", with_port(&instance.ip, instance.port)));
-}
-
-/// Returns the result for each instance. After a request without an answer, no further one is sent.
-fn change_all(remote: &Remote, all: &[Found], enabled: bool) -> Vec<Result<(), String>> {
-    let results: Vec<OnceLock<Result<(), String>>> = all.iter().map(|_| OnceLock::new()).collect();
-    let next = AtomicUsize::new(0);
-    let work = || {
-        while let Some((one, result)) = Some(next.fetch_add(1, Relaxed)).and_then(|at| all.get(at).zip(results.get(at)))
-        {
-            let reply = remote.client.put(&request(one, enabled));
-            if reply.is_err() {
-                next.store(all.len(), Relaxed);
+            Err(error) => error,
+        };
+        match Refusal::of(&error) {
+            Some(Refusal::LastInstance) => return Some(error),
+            Some(Refusal::NoMaintenance) => terminal::remark(&format!(
+                "{}; Nacos' enabled=false is set instead, which ends with the process",
+                error.message()
+            )),
+            _ => {
+                report.fail_all(before, error.message());
+                return None;
             }
-            result.get_or_init(|| match reply {
-                Err(fault) if fault.may_have_arrived() => Err(format!("{fault}; it may have changed all the same")),
-                Ok(reply) if reply.is_missing() => Err("the instance has left meanwhile".to_owned()),
-                reply => remote.accept(reply).map(drop).map_err(|error| error.message().to_owned()),
-            });
         }
+    }
+    let last = before.services.iter().filter(|share| share.usable_here > 0 && share.usable_elsewhere == 0);
+    let last_of: Vec<_> = last.map(|share| &share.service).collect();
+    if keeps_last && !last_of.is_empty() {
+        return Some(Refusal::LastInstance.about(&some_of(&last_of)));
+    }
+    report.set_enabled(before.instances.iter().filter(|one| one.instance.enabled).collect());
+    None
+}
+
+/// Names the services that have lost their last usable instance, and the subscribers that won't notice.
+fn remark_emptied(client: &SiteClient<'_>, before: &Site, after: &Site) {
+    let served_here = before.services.iter().filter(|share| share.usable_here > 0).map(|share| &share.service);
+    let served_here: BTreeSet<_> = served_here.collect();
+    let unserved = after.services.iter().filter(|share| share.usable_here + share.usable_elsewhere == 0);
+    let emptied: Vec<Name> =
+        unserved.map(|share| share.service.clone()).filter(|one| served_here.contains(one)).collect();
+    if emptied.is_empty() {
+        return;
+    }
+    terminal::remark(&format!("no usable instance is left of {}", some_of(&emptied)));
+    for subscriber in client.spread(&emptied).map(|spread| spread.ignoring_empty_lists).unwrap_or_default() {
+        terminal::remark(&format!("{subscriber} ignores empty lists by default, and may go on calling the address"));
+    }
+}
+
+/// Waits for the subscribers, and then for the callers' caches. The result says what has kept the wait from succeeding.
+fn wait(client: &SiteClient<'_>, flags: &OfflineFlags, services: &[Name]) -> Spread {
+    let deadline = Instant::now() + flags.timeout;
+    let mut progress = Progress::default();
+    let mut was_complete = false;
+    // A member shows a change a moment before it notes that its subscribers lack it. So two answers have to agree.
+    let spread = loop {
+        let spread = client.spread(services).unwrap_or_else(|error| Spread {
+            behind: vec![format!("the subscribers are not known: {}", error.message())],
+            ..Spread::default()
+        });
+        let is_complete = spread.behind.is_empty();
+        if is_complete && was_complete {
+            break spread;
+        }
+        if !is_complete && Instant::now() >= deadline {
+            terminal::remark("the wait has timed out, and the address stays offline");
+            return spread;
+        }
+        was_complete = is_complete;
+        progress.show(&spread.behind);
+        sleep(if is_complete { PAUSE / 5 } else { PAUSE });
     };
-    thread::scope(|scope| (0..PARALLEL.min(all.len())).for_each(|_| drop(scope.spawn(work))));
-    let untried = || Err("the server has stopped answering".to_owned());
-    results.into_iter().map(|result| result.into_inner().unwrap_or_else(untried)).collect()
-}
-
-/// Of the routes of 0.7.0, only that of Nacos 3 tells an ephemeral instance from a persistent one at the same address.
-fn request(Found { service, instance }: &Found, enabled: bool) -> String {
-    let params = [
-        ("namespaceId", &*service.namespace_id),
-        ("serviceName", &service.grouped()),
-        ("clusterName", &instance.cluster_name),
-        ("ip", &instance.ip),
-        ("port", &instance.port.to_string()),
-        ("ephemeral", &instance.ephemeral.to_string()),
-        ("enabled", &enabled.to_string()),
-    ];
-    target("/v3/admin/ns/instance/partial", &params)
-}
-
-fn text(changed: &[Found], unchanged: usize, state: &str) -> String {
-    let row = |Found { service, instance }: &Found| {
-        [service.name.clone(), service.group_name.clone(), with_port(&instance.ip, instance.port), state.to_owned()]
+    let informed = match spread.subscribers {
+        0 => "there are no subscribers".to_owned(),
+        count => format!("the new list has reached {}, and nobody lacks it", counted(count, "subscriber")),
     };
-    let mut text = String::new();
-    if !changed.is_empty() {
-        text += &terminal::table(["SERVICE", "GROUP", "INSTANCE", "NOW"], changed.iter().map(row));
+    if flags.settle.is_zero() {
+        terminal::remark(&informed);
+        return spread;
     }
-    if unchanged > 0 {
-        text += &terminal::sentence(&format!("Already {state}: {}.", counted(unchanged, "instance")));
-    }
-    text
+    let seconds = flags.settle.as_secs_f64();
+    terminal::remark(&format!("{informed}; waiting {seconds} s more for the callers' own caches (--settle)"));
+    Spread { behind: settle(client, flags.settle, services), ..spread }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_a_host_with_or_without_a_port() {
-        for (text, host, port) in [
-            ("10.0.0.1", "10.0.0.1", None),
-            ("10.0.0.1:80", "10.0.0.1", Some(80)),
-            ("fd00::1:80", "fd00::1:80", None),
-            ("[fd00::1]:80", "[fd00::1]", Some(80)),
-            ("db-1.example:3306", "db-1.example", Some(3306)),
-        ] {
-            assert_eq!(address(text), Ok(Address { host: host.into(), port }));
-        }
-        for wrong in ["", ":80", "10.0.0.1:", "10.0.0.1:65536", "10.0.0", "10.0.0.*", "10.0.0.0/8", "http://a:80"] {
-            assert!(address(wrong).is_err(), "{wrong}");
+/// Lets `time` pass, unless the address is offered again meanwhile. A node that is down can offer nothing.
+fn settle(client: &SiteClient<'_>, time: Duration, services: &[Name]) -> Vec<String> {
+    let end = Instant::now() + time;
+    while let Some(rest) = end.checked_duration_since(Instant::now()) {
+        sleep(rest.min(4 * PAUSE));
+        let offered = client.spread(services).map(|spread| spread.offered).unwrap_or_default();
+        if !offered.is_empty() {
+            return vec![format!("the address is online again for {}", some_of(&offered))];
         }
     }
+    Vec::new()
 }

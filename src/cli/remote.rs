@@ -109,8 +109,11 @@ impl Remote {
     }
 
     pub(super) fn get<T: DeserializeOwned>(&self, path: &str, params: &[(&str, &str)]) -> Result<T> {
-        let reply = self.accept(self.client.get(&target(path, params))?)?;
-        let answer = reply.json().and_then(|json| serde_json::from_value(json).ok());
+        self.read(self.client.get(&target(path, params))?)
+    }
+
+    pub(super) fn read<T: DeserializeOwned>(&self, reply: Result<Reply, Fault>) -> Result<T> {
+        let answer = self.accept(reply)?.json().and_then(|json| serde_json::from_value(json).ok());
         answer.ok_or_else(|| Error::Refused(format!("{} doesn't answer like nacre", self.client.place())))
     }
 

@@ -7,7 +7,7 @@ use crate::model::address::with_port;
 use crate::model::plural::counted;
 use crate::model::verdict::Verdict;
 use crate::model::{DEFAULT_GROUP, GROUP_SEPARATOR};
-use crate::wire::inventory::{Instance, Name, Service, ServiceCounts, Subscriber};
+use crate::wire::inventory::{Instance, Maintenance, Name, Service, ServiceCounts, Subscriber};
 
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
@@ -55,10 +55,24 @@ fn list(remote: &Remote, flags: &ServiceFlags, namespace: &str) -> Result<()> {
     if all.is_empty() {
         return terminal::print(&terminal::sentence(&format!("There are no services in {}.", flags.place())));
     }
-    let row = |ServiceCounts { service, usable_instances, instances }| {
-        [service.name, service.group_name, usable_instances.to_string(), instances.to_string()]
+    let row = |ServiceCounts { service, usable_instances, instances, .. }: &ServiceCounts| {
+        [service.name.clone(), service.group_name.clone(), usable_instances.to_string(), instances.to_string()]
     };
-    terminal::print(&terminal::table(["SERVICE", "GROUP", "USABLE", "INSTANCES"], all.into_iter().map(row)))
+    let mut parts = vec![terminal::table(["SERVICE", "GROUP", "USABLE", "INSTANCES"], all.iter().map(row))];
+    parts.extend(maintenance_table(all.iter().flat_map(|one| &one.maintenances).collect()));
+    terminal::print(&parts.join("\n"))
+}
+
+fn maintenance_table(all: Vec<&Maintenance>) -> Option<String> {
+    if all.is_empty() {
+        return None;
+    }
+    let row = |one: &Maintenance| {
+        let Name { name, group_name, .. } = one.service.clone();
+        let service = if group_name == DEFAULT_GROUP { name } else { one.service.grouped() };
+        [one.address(), service, terminal::time(one.since_ms), one.author().to_owned(), one.reason.clone()]
+    };
+    Some(terminal::table(["MAINTENANCE", "SERVICE", "SINCE", "BY", "REASON"], all.into_iter().map(row)))
 }
 
 fn one(remote: &Remote, flags: &ServiceFlags, asked: &Name) -> Result<Verdict> {
@@ -81,7 +95,7 @@ fn one(remote: &Remote, flags: &ServiceFlags, asked: &Name) -> Result<Verdict> {
     Ok(Verdict::Good)
 }
 
-fn text(Service { service, instances, subscribers, .. }: &Service) -> String {
+fn text(Service { service, instances, subscribers, maintenances, .. }: &Service) -> String {
     let usable = instances.iter().filter(|one| one.usable).count();
     let all = counted(instances.len(), "instance");
     let waiting = subscribers.as_ref().map(|all| format!(", {}", counted(all.len(), "subscriber")));
@@ -91,6 +105,7 @@ fn text(Service { service, instances, subscribers, .. }: &Service) -> String {
         let heads = ["INSTANCE", "STATE", "WEIGHT", "CLUSTER", "KIND", "METADATA"];
         parts.push(terminal::table(heads, instances.iter().map(instance_row)));
     }
+    parts.extend(maintenance_table(maintenances.iter().collect()));
     if let Some(subscribers) = subscribers.as_ref().filter(|all| !all.is_empty()) {
         parts.push(terminal::table(["SUBSCRIBER", "APPLICATION", "CLIENT"], subscribers.iter().map(subscriber_row)));
     }

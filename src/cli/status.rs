@@ -7,7 +7,7 @@ use super::terminal;
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
 use crate::model::verdict::Verdict;
-use crate::wire::inventory::{Incident, Member, Start, Status};
+use crate::wire::inventory::{Incident, Maintenance, Member, Start, Status};
 
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
@@ -16,14 +16,14 @@ Exit codes:
   1  the node is not ready, refuses changes, or doesn't answer
   2  another error, such as a wrong password";
 
-/// Only this many incidents are printed as text, so that the rest of the status stays on the screen.
-const MAX_INCIDENTS: usize = 20;
+/// Only this many incidents and maintenances are printed as text, so that the rest of the status stays on the screen.
+const MAX_LINES: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct StatusFlags {
     #[command(flatten)]
     server: ServerFlags,
-    /// Name or id of the namespace for counts and incidents [default: all]
+    /// Name or id of the namespace for counts, incidents and maintenances [default: all]
     #[arg(long, short = 'n', value_name = "NAME", value_parser = remote::namespace)]
     namespace: Option<String>,
     /// Print the result as JSON
@@ -83,10 +83,6 @@ fn text(place: &str, status: &Status) -> String {
         (None, Some(reason)) => format!("refuses changes: {reason}"),
         (None, None) => "ready".to_owned(),
     };
-    let mut incidents: Vec<_> = status.incidents.iter().take(MAX_INCIDENTS).map(incident).collect();
-    if status.incidents.len() > MAX_INCIDENTS {
-        incidents.push(format!("and {} more, which --json lists", status.incidents.len() - MAX_INCIDENTS));
-    }
     let alerts = status.node_alerts.iter().map(|alert| format!("{}: {}", alert.name, alert.detail)).collect();
     let or = |word: &str, lines: Vec<String>| if lines.is_empty() { vec![word.to_owned()] } else { lines };
     terminal::facts(&[
@@ -97,9 +93,24 @@ fn text(place: &str, status: &Status) -> String {
         ("Instances", vec![format!("{} usable of {}", counts.usable_instances, counts.instances)]),
         ("Configurations", vec![counts.configurations.to_string()]),
         ("Last start", start(&status.last_start)),
-        ("Incidents", or("none", incidents)),
+        ("Incidents", or("none", first(&status.incidents, incident))),
+        ("Maintenances", or("none", first(&status.maintenances, maintenance))),
         ("Node alerts", or("none", alerts)),
     ])
+}
+
+/// Returns the lines for the first of `all`.
+fn first<T>(all: &[T], line: fn(&T) -> String) -> Vec<String> {
+    let mut lines: Vec<_> = all.iter().take(MAX_LINES).map(line).collect();
+    if all.len() > MAX_LINES {
+        lines.push(format!("and {} more, which --json lists", all.len() - MAX_LINES));
+    }
+    lines
+}
+
+fn maintenance(one: &Maintenance) -> String {
+    let reason = if one.reason.is_empty() { String::new() } else { format!(": {}", one.reason) };
+    format!("{} of {} since {} by {}{reason}", one.address(), one.service, terminal::time(one.since_ms), one.author())
 }
 
 fn member(Member { address, state, leader, is_self }: &Member) -> String {

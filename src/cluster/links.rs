@@ -89,6 +89,8 @@ pub(crate) struct Links {
     clocks: RwLock<BTreeMap<String, (u64, Instant)>>,
     /// Since when each peer that can't be reached in any way has been silent.
     silent: RwLock<BTreeMap<String, Instant>>,
+    /// The same for these peers and those without a process.
+    lost: RwLock<BTreeMap<String, Instant>>,
 }
 
 impl Links {
@@ -103,15 +105,24 @@ impl Links {
             None => self.clocks.write().remove(address),
         };
         let is_silent = matches!(link, Some(Link::Silent | Link::Foreign { .. } | Link::Refuses { .. }));
+        let is_absent = link == Some(Link::Absent);
         let mut links = self.links.write();
         links.remove(address);
         links.extend(link.map(|link| (address.to_owned(), link)));
         drop(links);
-        if is_silent && self.detour(address).is_none() {
-            self.silent.write().entry(address.to_owned()).or_insert_with(Instant::now);
-        } else {
-            self.silent.write().remove(address);
+        let is_unreached = self.detour(address).is_none();
+        for (times, applies) in [(&self.silent, is_silent), (&self.lost, is_silent || is_absent)] {
+            if applies && is_unreached {
+                times.write().entry(address.to_owned()).or_insert_with(Instant::now);
+            } else {
+                times.write().remove(address);
+            }
         }
+    }
+
+    /// Returns for how long a peer has been silent or without a process.
+    pub(crate) fn lost_for(&self, address: &str) -> Option<Duration> {
+        self.lost.read().get(address).map(Instant::elapsed)
     }
 
     /// Returns for how long a peer that may be running has taken no message, not even by a detour.

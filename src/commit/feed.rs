@@ -23,6 +23,7 @@ use crate::model::command::{Cause, Command};
 use crate::model::configuration::RecordKey;
 use crate::model::configuration::variant::BETA;
 use crate::model::journal::Why;
+use crate::model::maintenance::Maintenance;
 use crate::model::rejection::Rejection;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::swing::Report;
@@ -57,6 +58,8 @@ pub(crate) struct Deed {
     pub(crate) cause: Why,
     /// Why the client of an instance that has fallen silent was rejected, if it was.
     pub(crate) rejection: Option<Rejection>,
+    /// The maintenance that has taken the instance offline or put it online, or under which it was registered.
+    pub(crate) maintenance: Option<Arc<Maintenance>>,
     pub(crate) author: Author,
     pub(crate) is_agreed: bool,
     pub(crate) is_routine: bool,
@@ -67,6 +70,8 @@ pub(crate) enum Noted {
     Instance(Arc<Service>, Arc<Slot>, Transition),
     /// A row that is not an instance. The flag is true for the row of a service that existed before the change.
     Row(Box<Row>, bool),
+    /// The row of a maintenance. The flag is true if notes about instances have told of it already.
+    Maintenance(Box<Row>, bool),
     /// The routine changes of this service are left out from now on.
     Gap(ServiceKey),
 }
@@ -110,8 +115,14 @@ struct State {
 
 impl Deed {
     /// Stands for the unknown command behind a change that the journal has missed and then found in the store.
-    pub(crate) const FOUND: Self =
-        Self { cause: Why::Store, rejection: None, author: None, is_agreed: false, is_routine: false };
+    pub(crate) const FOUND: Self = Self {
+        cause: Why::Store,
+        rejection: None,
+        maintenance: None,
+        author: None,
+        is_agreed: false,
+        is_routine: false,
+    };
 
     pub(super) fn of(command: &Command, author: Author, is_agreed: bool) -> Self {
         let cause = match Cause::from(command) {
@@ -128,7 +139,7 @@ impl Deed {
             Command::Exchange { .. } | Command::Withdraw(_) | Command::CleanService(_) => !is_agreed,
             _ => command.is_observed(),
         };
-        Self { cause, rejection: None, author, is_agreed, is_routine }
+        Self { cause, rejection: None, maintenance: None, author, is_agreed, is_routine }
     }
 }
 
@@ -243,6 +254,14 @@ impl Recorder<'_> {
         let mut cause = deed.cause;
         match &step {
             Step::Row { row: Row::Instance(_, Some(new)), .. } if new.version.is_expired() => cause = Why::Silence,
+            Step::Row { row: row @ Row::Maintenance(key, new), .. } => {
+                let deed =
+                    Deed { maintenance: new.clone().or_else(|| registry.maintenances().get(key)), ..deed.clone() };
+                let row = Box::new(row.clone());
+                let change = apply(step);
+                self.note_maintenance(row, change.as_ref(), deed, registry);
+                return change;
+            }
             Step::Row { row, .. } => self.note_row(row, deed, registry),
             Step::OverrideSwitches(switches) => {
                 let setting = Arc::new(Setting::Switches(switches.clone()));
@@ -257,7 +276,7 @@ impl Recorder<'_> {
         let service = match row {
             Row::Instance(..) | Row::Subscription(..) | Row::Setting(SettingKey::RaftPosition, _) => return,
             Row::Configuration(RecordKey::Piece(..) | RecordKey::Current(_) | RecordKey::ChangeSet(_), _) => return,
-            Row::Configuration(RecordKey::Variant(..), _) => return,
+            Row::Configuration(RecordKey::Variant(..), _) | Row::Maintenance(..) => return,
             // The entry in the history stands for this removal.
             Row::Configuration(RecordKey::Beta(key), None)
                 if registry.configurations().text(key, Some(BETA)).is_some_and(|old| old.content.has_history()) =>
@@ -291,6 +310,24 @@ impl Recorder<'_> {
         }
     }
 
+    /// Notes the `row` of a maintenance, and each instance that it has taken offline or put online.
+    fn note_maintenance(&mut self, row: Box<Row>, change: Option<&Change>, deed: Deed, registry: &Registry) {
+        let mut is_told = false;
+        if let Some(Change::Maintenance { service, slots }) = change {
+            let enabled: Vec<_> = slots.iter().filter(|slot| slot.with(|stored| stored.enabled)).collect();
+            is_told = !enabled.is_empty();
+            self.state.swings.begin_with(service, &enabled);
+            for slot in enabled {
+                let stored = slot.instance();
+                let before = if slot.is_under_maintenance() { stored } else { Arc::new(stored.under_maintenance()) };
+                let transition = Transition { before: Some(before), after: Some(slot.shown()) };
+                self.state.swings.note(registry, service, slot, &transition, Why::Request, self.at_ms);
+                self.push(deed.clone(), Noted::Instance(service.clone(), slot.clone(), transition));
+            }
+        }
+        self.push(deed, Noted::Maintenance(row, is_told));
+    }
+
     fn note_instance(&mut self, change: &Change, deed: &Deed, cause: Why, registry: &Registry) {
         let Some((service, slot, transition)) = change.transition() else { return };
         self.state.swings.note(registry, service, slot, &transition, cause, self.at_ms);
@@ -299,8 +336,12 @@ impl Recorder<'_> {
         let is_routine = deed.is_routine && !is_drain;
         if !is_routine || self.admits(service) {
             let rejection = rejection_behind(registry, service, slot, &transition, cause);
+            let mut maintenance = None;
+            if transition.before.is_none() && slot.is_under_maintenance() {
+                maintenance = registry.maintenances().covering(service.key(), slot.ip(), slot.port());
+            }
             let noted = Noted::Instance(service.clone(), slot.clone(), transition);
-            self.push(Deed { cause, rejection, is_routine, ..deed.clone() }, noted);
+            self.push(Deed { cause, rejection, maintenance, is_routine, ..deed.clone() }, noted);
         }
     }
 

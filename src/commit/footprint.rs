@@ -105,7 +105,9 @@ fn reach(command: &Command) -> Reach<'_> {
         | Command::CleanClusters(key, _) => Reach::WholeService(key),
         Command::Withdraw(keys) => Reach::Exchange(&[], keys),
         Command::UpdateCluster(key, _) => Reach::WholeService(&key.service),
-        Command::Switch(_) | Command::Label(_) | Command::Account(_) => Reach::NodeWide(discriminant(command)),
+        Command::Switch(_) | Command::Label(_) | Command::Account(_) | Command::Maintenance(_) => {
+            Reach::NodeWide(discriminant(command))
+        }
         Command::PeerHealth(key, _) => Reach::WholeService(key),
         // This command adopts instances from another node and may also create services. Creating a service twice does
         // no harm, so only the instances can conflict with other commands.

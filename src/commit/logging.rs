@@ -52,7 +52,7 @@ pub(super) fn log_change(change: &Change, user: Option<&str>) {
             tracing::info!(target: SERVICE, user, "[SERVICE-UPDATE] namespace: {}, service: {}", key.namespace, key.name);
         }
         Change::ServiceCreated { .. } | Change::Unchanged { .. } | Change::Unlisted(_) | Change::Settings { .. } => {}
-        Change::Configuration(_) | Change::Presumption { .. } => {}
+        Change::Configuration(_) | Change::Presumption { .. } | Change::Maintenance { .. } => {}
     }
 }
 
@@ -90,13 +90,14 @@ pub(super) enum SettingLine {
 }
 
 impl SettingLine {
-    /// Returns the lines for a command that changes accounts, switches, namespaces or configurations by these `steps`.
+    /// Returns the lines for a command that changes accounts, switches, namespaces, configurations or maintenances.
     pub(super) fn of(command: &Command, steps: &[Step]) -> Vec<Self> {
         match command {
             Command::Account(change) => vec![Self::Account(account_line(change))],
             Command::Switch(change) => vec![Self::Other(switch_line(change))],
             Command::Label(change) if !steps.is_empty() => vec![Self::Other(namespace_line(change))],
             Command::Configuration(_) => steps.iter().filter_map(configuration_line).map(Self::Other).collect(),
+            Command::Maintenance(_) => steps.iter().filter_map(maintenance_line).map(Self::Other).collect(),
             _ => Vec::new(),
         }
     }
@@ -130,6 +131,12 @@ fn configuration_line(step: &Step) -> Option<String> {
         RecordKey::ChangeSet(number) => record.as_ref().map(|_| format!("change set {number} was applied")),
         RecordKey::Piece(..) | RecordKey::History(..) => None,
     }
+}
+
+fn maintenance_line(step: &Step) -> Option<String> {
+    let Step::Row { row: Row::Maintenance(key, maintenance), .. } = step else { return None };
+    let what = if maintenance.is_some() { "is under maintenance" } else { "is no longer under maintenance" };
+    Some(format!("{} of the service {}/{} {what}", key.endpoint, key.service.namespace, key.service.name))
 }
 
 fn namespace_line(change: &LabelChange) -> String {

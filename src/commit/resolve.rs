@@ -14,6 +14,7 @@ mod health;
 mod install;
 mod instance;
 mod label;
+mod maintenance;
 mod merge;
 mod service;
 mod switch;
@@ -280,6 +281,7 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::Install(rows) => Ok(install::install(registry, rows)),
         Command::InstallPiece(rows) => Ok(install::install_piece(registry, rows)),
         Command::Configuration(change) => configuration::resolve(visible, change),
+        Command::Maintenance(change) => maintenance::change(registry.maintenances(), change),
         Command::Nothing => Ok(Resolved::nothing()),
     }
 }

@@ -44,6 +44,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::PeerHealth(..) => "peer_health",
         Command::Install(_) | Command::InstallPiece(_) => "install",
         Command::Configuration(_) => "configuration",
+        Command::Maintenance(_) => "maintenance",
         Command::Nothing => "nothing",
         Command::CleanClusters(..) => "clean_clusters",
         Command::Forget(_) => "forget",

@@ -24,6 +24,18 @@ pub(super) struct Swings {
 }
 
 impl Swings {
+    /// Call this before noting `slots` that have come under a maintenance or left it. They have changed together, so the
+    /// first of them doesn't tell how many instances were usable before.
+    pub(super) fn begin_with(&mut self, service: &Service, slots: &[&Arc<Slot>]) {
+        let moved = slots.iter().filter(|slot| slot.with(Instance::is_usable));
+        let (taken, returned): (Vec<&&Arc<Slot>>, Vec<_>) = moved.partition(|slot| slot.is_under_maintenance());
+        if taken.len() + returned.len() > 1 {
+            self.all.entry(service.number()).or_insert_with(|| {
+                (service.key().clone(), Swing::new(service.count_usable(|_| true) + taken.len() - returned.len()))
+            });
+        }
+    }
+
     /// Notes a change of an instance that has taken effect.
     pub(super) fn note(
         &mut self,

@@ -19,6 +19,7 @@ use crate::model::command::{
 use crate::model::configuration::{ConfigurationChange, Key, Signature, detail};
 use crate::model::fact::Stamp;
 use crate::model::format::{self, Level};
+use crate::model::maintenance::MaintenanceChange;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
 use crate::registry::is_service_name;
 use crate::store::codec;
@@ -82,6 +83,7 @@ enum LoggedCommand {
     Amend(Address, Patch),
     /// Another command with its author.
     Signed(Signature, Box<LoggedCommand>),
+    Maintenance(Box<MaintenanceChange>),
 }
 
 impl LoggedCommand {
@@ -114,6 +116,7 @@ impl LoggedCommand {
             }
             Self::Configuration(_) => format::CONFIGURATIONS,
             Self::Amend(..) => format::AMEND,
+            Self::Maintenance(_) => format::MAINTENANCES,
             Self::Signed(_, command) => command.level().max(format::AUTHORS),
         }
     }
@@ -170,6 +173,7 @@ impl EncodedCommand {
             Command::Label(change) => LoggedCommand::Label(change),
             Command::Account(change) => LoggedCommand::Account(change),
             Command::Configuration(change) => LoggedCommand::Configuration(change),
+            Command::Maintenance(change) => LoggedCommand::Maintenance(change),
             Command::SetHealth(..)
             | Command::TurnHealthy(_)
             | Command::Reopen(_)
@@ -254,6 +258,7 @@ impl EncodedCommand {
                 )))
             }
             LoggedCommand::Configuration(change) => Command::Configuration(change),
+            LoggedCommand::Maintenance(change) => Command::Maintenance(change),
             LoggedCommand::Label(change) => Command::Label(change),
             LoggedCommand::Account(change) => Command::Account(change),
         };

@@ -32,7 +32,7 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         // stored, and each node removes them on its own.
         Command::CleanClusters(..) => false,
         Command::UpdateCluster(..) | Command::Label(_) | Command::Account(_) => true,
-        Command::Configuration(_) => true,
+        Command::Configuration(_) | Command::Maintenance(_) => true,
         Command::Switch(SwitchChange { debug, .. }) => !debug,
         // The health of instances is not replicated by Raft. The node that is responsible for a service sends it to the
         // others.

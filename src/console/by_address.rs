@@ -10,12 +10,13 @@ use super::table::{actions_head, paginate, table};
 use super::view::View;
 use super::widgets::{element_id, namespace_badge, number};
 use super::words::fill;
-use super::{Content, online};
+use super::{Content, maintenances, online};
 use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
 use crate::auth::access::{READ, WRITE};
-use crate::model::address::ip_of;
+use crate::model::address::{ip_of, is_same};
+use crate::wire::inventory::Maintenance;
 
 /// Returns true if `text` is an IP address, with or without a port.
 pub(super) fn is_address(text: &str) -> bool {
@@ -59,13 +60,22 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
                 (table(heads, rows)) footer { (footer) }
             }
         }
+        (maintenances::card(view, |one| is_at(one, address)))
+        @if has_actions { (online::dialog(view)) }
     };
     Content::new(title, main)
 }
 
+/// Whether `address` names a maintenance, either as `ip` or as `ip:port`.
+fn is_at(maintenance: &Maintenance, address: &str) -> bool {
+    let is_with_port =
+        |(host, port): (&str, &str)| port.parse().is_ok_and(|port| maintenance.endpoint().covers(host, port));
+    is_same(address, &maintenance.ip) || address.rsplit_once(':').is_some_and(is_with_port)
+}
+
 fn row(view: &View, service: &Service, slot: &Slot, has_actions: bool) -> Markup {
     let key = service.key();
-    let (words, instance, port) = (view.words, slot.instance(), slot.port().to_string());
+    let (words, instance, port) = (view.words, slot.shown(), slot.port().to_string());
     let toggle = online::Toggle::new(key, slot, &instance);
     let may_write = has_actions && view.may_for(WRITE, key);
     let kind = if slot.is_ephemeral() { "ephemeral" } else { "persistent" };

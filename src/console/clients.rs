@@ -168,7 +168,7 @@ fn state(view: &View, used: &Used, is_current: bool) -> Markup {
             let place = (&*key.cluster, &*key.ip, key.port);
             let slot = |service| api::instances::lists::find(&view.app, service, place, Some(key.ephemeral));
             return match service.as_deref().and_then(|service| Some((service, slot(service)?))) {
-                Some((service, slot)) => state_of(view, service, &slot, &slot.instance()).1,
+                Some((service, slot)) => state_of(view, service, &slot, &slot.shown()).1,
                 None => status(Severity::Warn, words.not_listed),
             };
         }

@@ -1,5 +1,5 @@
 // The script of the web console. It refreshes the open page, sends forms to the API, and handles theme, language and shortcuts.
-const LOOK_MS = 500, LOOKS = 4, AWAY_MS = 250, NOTICE_MS = 10_000, YEAR_S = 31536000;
+const LOOK_MS = 500, LOOKS = 4, AWAY_MS = 250, NOTICE_MS = 10_000, NAMED = 3, YEAR_S = 31536000;
 const root = document.documentElement;
 const ours = { "Nacre-Console": "1" }; // A page of another origin can't send this header, so it protects against forged requests.
 
@@ -190,29 +190,46 @@ function rowsOf(form, button) {
   return ticked.filter((box) => box.dataset.enabled !== button.value); // The other rows already have the wanted state.
 }
 
+const addresses = (each) => each.map(({ identity }) => `${identity.get("ip")}:${identity.get("port")}`).join(", ");
+
 /** Takes instances offline or puts them online, and then offers a button that undoes the change. */
-async function enable(form, button) {
-  const { value } = button, { said } = button.dataset, rows = rowsOf(form, button);
-  const serving = Number(form.dataset.serving), taken = rows.filter((row) => "serves" in row.dataset).length;
-  if (value === "false" && serving > 0 && taken >= serving && !confirm(form.dataset.last)) return;
-  const each = rows.map((row) => new URLSearchParams(row.dataset.each ?? row.value));
-  const set = (enabled) => Promise.all(each.map((one) => call(form.dataset.api, new URLSearchParams([...one, ["enabled", enabled]]))));
+async function enable(form, button, each, reason = "") {
+  const send = ({ identity, isMaintenance }, enabled) => (isMaintenance && !enabled
+    ? call("POST v1/maintenances", new URLSearchParams([...identity, ["reason", reason]]))
+    : call(form.dataset.api, new URLSearchParams([...identity, ["enabled", enabled]])));
+  const enabled = button.value === "true", { said } = button.dataset, set = (to) => Promise.all(each.map((one) => send(one, to)));
   try {
-    await set(value);
+    await set(enabled);
   } catch (fault) {
     say(fault.message === "instance not found" ? form.dataset.gone : fault.message, "bad", NOTICE_MS);
     return refresh();
   }
   await refresh();
-  if (!each.length) return;
-  say(`${said}: ${each.map((one) => `${one.get("ip")}:${one.get("port")}`).join(", ")}`, "good", NOTICE_MS);
+  say(`${said}: ${addresses(each)}`, "good", NOTICE_MS);
   const undo = Object.assign(document.createElement("button"), { type: "button", className: "small", textContent: form.dataset.undo });
-  undo.onclick = async () => { say(""); await set(value !== "true"); await refresh(); };
+  undo.onclick = async () => { say(""); await set(!enabled); await refresh(); };
   document.querySelector("#said").append(" ", undo);
 }
 
-/** Other scripts add functions here that send the form of a dialog in their own way. The key is the id of the dialog. */
+/** Functions that send the form of a dialog in their own way. The key is the id of the dialog. Other scripts add theirs. */
 const senders = {};
+
+/** Puts the rows of a button online, or opens the dialog that takes them offline. */
+function toggle(form, button) {
+  const rows = rowsOf(form, button);
+  const each = rows.map((row) => ({ identity: new URLSearchParams(row.dataset.each ?? row.value), isMaintenance: "maintenance" in row.dataset }));
+  if (!each.length) return refresh();
+  if (button.value === "true") return enable(form, button, each);
+  const dialog = document.querySelector("#offline"), serving = Number(form.dataset.serving);
+  dialog.querySelector("[data-last]").hidden = !(serving > 0 && rows.filter((row) => "serves" in row.dataset).length >= serving);
+  dialog.querySelector("[data-addresses]").textContent = addresses(each.slice(0, NAMED)) + (each.length > NAMED ? ` … (${each.length})` : "");
+  const asked = button.cloneNode(); // A refresh may turn the button into the opposite one.
+  senders.offline = ({ elements: { until, reason } }) => {
+    dialog.close();
+    return enable(form, asked, each.map((one) => ({ ...one, isMaintenance: until.value === "online" })), reason.value);
+  };
+  open(dialog);
+}
 
 /** Sends `form` with its function in `senders`. Its button is blocked meanwhile, because large texts take a while. */
 async function sendWith(sender, form, button) {
@@ -228,7 +245,7 @@ document.addEventListener("submit", async (event) => {
   const form = event.target, button = event.submitter;
   if (!form.dataset.api) return;
   event.preventDefault();
-  if (form.id === "batch") return enable(form, button);
+  if (form.id === "batch") return toggle(form, button);
   const sender = senders[form.closest("dialog")?.id];
   if (sender) return sendWith(sender, form, button);
   const again = form.querySelector("[data-repeats]");

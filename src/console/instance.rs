@@ -13,7 +13,7 @@ use super::service::{self, edits};
 use super::view::View;
 use super::widgets::{DATE_AND_TIME, application, rejected, time};
 use super::words::{Words, fill};
-use super::{Content, Status, clients, gaps, online};
+use super::{Content, Status, clients, gaps, maintenances, online};
 use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
@@ -62,7 +62,7 @@ pub(super) fn draw(view: &View) -> Content {
         };
         return Content { title: words.no_such_instance.to_owned(), main, status: Status::Missing };
     };
-    let (instance, title) = (slot.instance(), format!("{}:{}", slot.ip(), slot.port()));
+    let (instance, title) = (slot.shown(), format!("{}:{}", slot.ip(), slot.port()));
     let main = html! {
         div.head { div { (breadcrumbs(view)) h1.long { (title) } } }
         div.halves {
@@ -70,7 +70,8 @@ pub(super) fn draw(view: &View) -> Content {
             @if slot.is_ephemeral() { (client(view, &service, &slot, &instance)) }
             @else { (check::draw(view, &service, &slot)) }
         }
-        (overrides::draw(view, &slot.key(service.key()), &instance))
+        (maintenances::card(view, |one| one.service.key() == *service.key() && one.endpoint().covers(slot.ip(), slot.port())))
+        (overrides::draw(view, &slot.key(service.key()), &slot.instance()))
         section.card #metadata { header { h2 { (words.metadata) } } (metadata(view, instance.metadata.as_ref())) }
         @for (entry, number) in instance.further_entries().iter().zip(2..) { (further_entry(view, &service, &slot, entry, number)) }
         @if view.may_write() { (edits::dialogs(view, &service)) }

@@ -3,13 +3,16 @@
 //!
 //! A page has only one form for this purpose, with the id `batch`. The checkbox and the button in the row of an
 //! instance contain the API parameters that name this instance. The script `console.js` sends the form once for each
-//! chosen instance.
+//! chosen instance. Before it takes any offline, a dialog asks whether that is a maintenance.
 
 use form_urlencoded::Serializer;
 use maud::{Markup, html};
 
+use super::form::{Dialog, field};
+use super::view::View;
 use super::words::Words;
 use crate::api::instances::lists::Slot;
+use crate::model::maintenance::MAX_REASON_CHARS;
 use crate::model::{Instance, ServiceKey};
 
 /// The checkbox and the button in the row of an instance.
@@ -20,6 +23,7 @@ pub(super) struct Toggle {
     /// instance.
     address: String,
     is_enabled: bool,
+    is_under_maintenance: bool,
     /// True if clients use the instance now: it is healthy and online.
     is_serving: bool,
 }
@@ -38,6 +42,7 @@ impl Toggle {
             identity: Serializer::new(String::new()).extend_pairs(identity).finish(),
             address: format!("{}:{port}", slot.ip()),
             is_enabled: instance.enabled,
+            is_under_maintenance: slot.is_under_maintenance(),
             is_serving: instance.healthy && instance.enabled,
         }
     }
@@ -45,7 +50,8 @@ impl Toggle {
     /// Draws the cell with the checkbox that selects the row.
     pub(super) fn checkbox(&self) -> Markup {
         html! {
-            td { input type="checkbox" name="each" form="batch" value=(self.identity) data-enabled=(self.is_enabled) data-serves[self.is_serving] aria-label=(self.address); }
+            td { input type="checkbox" name="each" form="batch" value=(self.identity) data-enabled=(self.is_enabled) data-serves[self.is_serving]
+                data-maintenance[self.is_under_maintenance] aria-label=(self.address); }
         }
     }
 
@@ -58,15 +64,30 @@ impl Toggle {
 /// Draws the form with the buttons that take all selected instances offline or online. The page hides the buttons while
 /// no row is selected.
 ///
-/// The number `serving` says how many instances clients can use now. Before the last one goes offline, the script
-/// `console.js` asks for confirmation.
+/// The number `serving` says how many instances clients can use now. The dialog warns before the last one goes offline.
 pub(super) fn form(words: &Words, serving: Option<usize>) -> Markup {
     html! {
-        form #batch .ticked data-api="PATCH v1/ns/instance" data-serving=[serving] data-last=(words.none_left) data-undo=(words.undo)
+        form #batch .ticked data-api="PATCH v1/ns/instance" data-serving=[serving] data-undo=(words.undo)
             data-gone=(words.left_meanwhile) {
             (button(words, false, None)) " " (button(words, true, None))
         }
     }
+}
+
+/// Draws the dialog that takes the chosen instances offline. The script writes their addresses into its heading.
+pub(super) fn dialog(view: &View) -> Markup {
+    let words = view.words;
+    let fields = html! {
+        p.note.bad data-last hidden { (words.none_left) }
+        fieldset.choices {
+            legend { (words.offline_how_long) }
+            label { input type="radio" name="until" value="restart" checked; (words.until_restart) }
+            label { input type="radio" name="until" value="online"; (words.until_online) }
+        }
+        (field(words.reason, html! { input name="reason" maxlength=(MAX_REASON_CHARS) autocomplete="off"; }, words.reason_hint))
+    };
+    let title = html! { (words.take_offline) " " span data-addresses {} };
+    Dialog::new("offline", title, "POST v1/maintenances", fields, words.take_offline).draw(view)
 }
 
 /// Draws the head of the column of checkboxes, with a checkbox that selects all rows.
@@ -79,6 +100,6 @@ fn button(words: &Words, to_enable: bool, row: Option<&Toggle>) -> Markup {
         if to_enable { (words.put_online, words.put_back_online) } else { (words.take_offline, words.taken_offline) };
     html! {
         button.small form="batch" name="enabled" value=(to_enable) data-said=(done) data-each=[row.map(|row| &row.identity)]
-            data-serves[row.is_some_and(|row| row.is_serving)] { (text) }
+            data-serves[row.is_some_and(|row| row.is_serving)] data-maintenance[row.is_some_and(|row| row.is_under_maintenance)] { (text) }
     }
 }

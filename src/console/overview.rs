@@ -15,7 +15,7 @@ use super::table::{choice, paginate};
 use super::view::View;
 use super::widgets::{Severity, badge, duration, element_id, health_bar, namespace_badge, number};
 use super::words::fill;
-use super::{Content, backups, restart};
+use super::{Content, backups, maintenances, restart};
 use crate::api::incidents::Incident;
 use crate::api::records::summary::{ServiceSummary, Trouble};
 use crate::auth::access::READ;
@@ -54,6 +54,7 @@ pub(super) fn draw(view: &View) -> Content {
         } @else {
             (attention(view, &incidents, false)) (tiles::draw(view, span)) (journal::recent(view))
         }
+        (maintenances::card(view, |_| true))
         (misses::draw(view))
     };
     Content::new(words.overview, main)

@@ -15,7 +15,7 @@ use super::journal::{incidents, timeline};
 use super::tabs::{Tab, tabs};
 use super::view::View;
 use super::words::fill;
-use super::{Content, Status};
+use super::{Content, Status, maintenances};
 use crate::api;
 use crate::api::services::Service;
 use crate::api::survey::Question;
@@ -53,6 +53,7 @@ pub(super) fn draw(view: &View) -> Content {
             div.head { div { (breadcrumbs(view, "")) h1 { (words.no_such_service) } } }
             section.card { div.empty { h2.long { (name) } p { (words.no_such_service_hint) }
                 p { a href=(view.service_href(&key, "timeline")) { (words.timeline) } } } }
+            (maintenances::of_service(view, &key))
         };
         return Content { title: words.no_such_service.to_owned(), main, status: Status::Missing };
     };
@@ -80,6 +81,7 @@ pub(super) fn draw(view: &View) -> Content {
             @if view.may_write() { (settings::deletion(view, &service)) }
         }
         (incidents::of_service(view, key))
+        (maintenances::of_service(view, key))
         (protection_notice(view, &service))
         (links)
         (draw_tab(view, &service))

@@ -223,6 +223,17 @@ words! {
     take_offline: "Take offline" / "下线";
     put_online: "Put online" / "上线";
     taken_offline: "Taken offline" / "已下线";
+    offline_how_long: "For how long?" / "下线到何时？";
+    until_restart: "until the application restarts" / "直到应用重启";
+    until_online: "until I put it online" / "直到我将其上线";
+    reason: "Reason" / "原因";
+    reason_hint: "Others see it beside the maintenance." / "其他人会在维护记录旁看到它。";
+    maintenances: "Under maintenance" / "维护中";
+    is_under_maintenance: "under maintenance" / "维护中";
+    maintenance_since: "Since" / "开始时间";
+    maintenance_by: "By" / "操作者";
+    end_maintenance: "End the maintenance" / "结束维护";
+    more_maintenances: "There are {} more. Search for an address to see its own." / "另有 {} 个。搜索地址可查看该地址的维护。";
     put_back_online: "Put online" / "已上线";
 
     // Clients

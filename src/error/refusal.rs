@@ -32,12 +32,16 @@ pub(crate) enum Refusal {
     MissingRight,
     /// A test has told its `--owned` node to refuse registrations.
     ByKit,
+    /// Not all members could learn of a maintenance.
+    NoMaintenance,
+    /// A guarded maintenance would leave these services without a usable instance.
+    LastInstance,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 16] = [
+const FORMS: [Form; 18] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -54,6 +58,8 @@ const FORMS: [Form; 16] = [
     (Refusal::Manifest, Error::Input, "the metadata of the archive are invalid: ", ""),
     (Refusal::MissingRight, Error::Denied, "authorization failed! ", " is needed"),
     (Refusal::ByKit, Error::Unavailable, "the test that owns this node holds registrations back until `heal`", ""),
+    (Refusal::NoMaintenance, Error::Input, "no maintenance can begin: ", ""),
+    (Refusal::LastInstance, Error::Input, "nothing was changed, because this is the last usable instance of ", ""),
 ];
 
 impl Refusal {

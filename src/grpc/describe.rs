@@ -7,8 +7,10 @@ use super::Grpc;
 use super::liveness::question;
 use crate::api::balance::{Destination, Open};
 use crate::api::configurations::listen;
-use crate::api::survey::clients::{Connection, Connections, Excerpt};
+use crate::api::survey::clients::{Connection, Connections, Excerpt, Holder};
 use crate::api::survey::machines::{Host, Used, User};
+use crate::model::InstanceKey;
+use crate::model::return_time::Rhythm;
 use crate::model::tie::{Subject, Tie};
 
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
@@ -80,6 +82,24 @@ impl Connections for Grpc {
     fn refer(&self, connection: u64, to: Option<&Destination>) {
         let client = self.clients.lock().get(&connection).cloned();
         client.iter().for_each(|client| client.refer(to));
+    }
+
+    fn holders(&self, keys: &[InstanceKey], since_ms: u64) -> Vec<Holder> {
+        let now_ms = self.app.clock.now_ms();
+        let describe = |key: &InstanceKey| {
+            let mut holder = Holder::default();
+            for (connection, may_probe) in self.instances.holders(key) {
+                let Some(client) = self.clients.lock().get(&connection).cloned() else { continue };
+                let is_heard = now_ms - client.silent_ms(now_ms) >= since_ms;
+                if !is_heard && client.rhythm() == Rhythm::Quick {
+                    question(&client);
+                }
+                holder.is_heard |= is_heard;
+                holder.is_on_its_machine |= may_probe;
+            }
+            holder
+        };
+        keys.iter().map(describe).collect()
     }
 
     fn ties(&self) -> Vec<Tie> {

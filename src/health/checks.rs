@@ -181,7 +181,8 @@ impl Checker {
     fn finish(&mut self, id: Id, finding: Result<Finding, Reason>) {
         let Some((number, kind)) = self.started.remove(&id) else { return };
         let reason = finding.map_or_else(Some, |finding| finding.reason);
-        self.schedule.explain(number, reason.map(|reason| FailedCheck { at_ms: date_ms(), reason }));
+        let failure = reason.map(|reason| FailedCheck { at_ms: date_ms(), reason });
+        self.schedule.explain(number, failure.map_or(Ok(self.clock.now_ms()), Err));
         let result = match finding {
             Ok(finding) => finding.result,
             Err(reason) => return self.skip(number, reason),

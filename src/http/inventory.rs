@@ -12,7 +12,7 @@ use crate::model::journal::{Kind, Subject};
 use crate::wire::json;
 
 /// Answers with the result of slow `work` as JSON.
-fn answer<T: Serialize>(
+pub(super) fn answer<T: Serialize>(
     call: &Call<'_>,
     work: impl FnOnce(&App, &Admitted) -> Result<T> + Send + 'static,
 ) -> Result<Step> {
@@ -26,7 +26,7 @@ fn scope(call: &Call<'_>) -> Scope {
     Scope { namespace: call.namespace().to_owned(), group: group.map(str::to_owned) }
 }
 
-fn port(call: &Call<'_>) -> Result<Option<i32>> {
+pub(super) fn port(call: &Call<'_>) -> Result<Option<i32>> {
     call.params.given("port").map(|_| call.integer("port")).transpose()
 }
 

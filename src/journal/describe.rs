@@ -17,7 +17,7 @@ use crate::commit::feed::Deed;
 use crate::model::account::outsider::Outsider;
 use crate::model::address::{ip_text, with_port};
 use crate::model::configuration::{Operation, Record, RecordKey, Signature};
-use crate::model::journal::{Action, Entry, Kind, Subject, Why};
+use crate::model::journal::{Action, Entry, Kind, Subject, Why, maintenance_detail};
 use crate::model::labels::Labels;
 use crate::model::plural::counted;
 use crate::model::rejection::Rejection;
@@ -100,7 +100,11 @@ pub(super) fn instance(at_ms: u64, deed: &Deed, service: &ServiceKey, place: &Pl
     };
     let mut entry = entry(at_ms, deed, Subject::of_service(Kind::Instance, service), action);
     entry.instance = Some(with_port(&place.ip, place.port));
-    entry.detail = Rejection::append(detail, deed.rejection);
+    entry.detail = match &deed.maintenance {
+        Some(_) if action == Action::Registered => "under maintenance".to_owned(),
+        Some(maintenance) => maintenance_detail(&maintenance.reason),
+        None => Rejection::append(detail, deed.rejection),
+    };
     entry
 }
 
@@ -208,6 +212,10 @@ impl Item {
                 };
                 (subject, part, setting.as_deref().map(of_setting))
             }
+            Row::Maintenance(key, maintenance) => {
+                let fields = maintenance.as_ref().map(|one| summary(json!({ "reason": one.reason })));
+                (Subject::of_service(Kind::Instance, &key.service), key.endpoint.to_string(), fields)
+            }
             Row::Instance(..) | Row::Subscription(..) | Row::Configuration(..) => return None,
         };
         Some(Self { subject, part, summary })
@@ -299,6 +307,13 @@ impl Database {
         self.change_item(item, known.as_deref(), unstored, Some((at_ms, deed)))
     }
 
+    /// Keeps the summary of a maintenance. It gets an entry of its own if it has a `deed`.
+    pub(super) fn note_maintenance(&mut self, row: &Row, deed: Option<(u64, &Deed)>) -> Result<()> {
+        let Some(item) = Item::of(row) else { return Ok(()) };
+        let known = self.memo(SUMMARIES, &item.key())?;
+        self.change_item(item, known.as_deref(), None, deed)
+    }
+
     /// Replaces the `known` summary of an item. The difference becomes an entry if the change has a time and a `deed`.
     fn change_item(
         &mut self,
@@ -317,6 +332,14 @@ impl Database {
         let (before, after) = (known.or(unstored).or(default.clone()), item.summary.or(default));
         let (action, fields) = match (&before, &after) {
             _ if before == after => return Ok(()),
+            // The only items about instances are maintenances.
+            _ if item.subject.kind == Kind::Instance => {
+                let action = if after.is_some() { Action::Drained } else { Action::Enabled };
+                let detail =
+                    maintenance_detail(&after.or(before).and_then(|mut all| all.remove("reason")).unwrap_or_default());
+                let instance = Some(item.part);
+                return self.add(&Entry { instance, detail, ..entry(at_ms, deed, item.subject, action) }, false);
+            }
             // Of a new account, only the roles from groups are worth showing.
             (None, Some(after)) if item.subject.kind != Kind::Account || after.contains_key("roles") => {
                 (Action::Created, difference(&none, after))

@@ -54,7 +54,7 @@ impl Present {
     pub(super) fn of_lists(registry: &Registry, keys: Vec<ServiceKey>) -> Self {
         let instances = |key: &ServiceKey| {
             let slots = registry.find_service(key).map(|service| service.slots()).unwrap_or_default();
-            slots.into_iter().map(|slot| (slot.clone(), slot.instance())).collect()
+            slots.into_iter().map(|slot| (slot.clone(), slot.shown())).collect()
         };
         Self::with(Contents::Lists(keys.into_iter().map(|key| (key.clone(), instances(&key))).collect()))
     }
@@ -69,7 +69,7 @@ impl Present {
 pub(super) fn bytes(note: &Note) -> u64 {
     let metadata = match &note.what {
         Noted::Instance(_, _, Transition { after: Some(after), .. }) => after.metadata.as_ref(),
-        Noted::Instance(..) | Noted::Row(..) | Noted::Gap(_) => None,
+        Noted::Instance(..) | Noted::Row(..) | Noted::Maintenance(..) | Noted::Gap(_) => None,
     };
     let pairs = metadata.iter().flat_map(|metadata| metadata.iter());
     NOTE_BYTES + pairs.map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>()
@@ -109,6 +109,10 @@ impl Database {
                 Noted::Row(row, had_service) => {
                     self.take_steps(&mut steps)?;
                     self.note_row(row, *had_service, *at_ms, deed)?;
+                }
+                Noted::Maintenance(row, is_told) => {
+                    self.take_steps(&mut steps)?;
+                    self.note_maintenance(row, if *is_told { None } else { Some((*at_ms, deed)) })?;
                 }
                 Noted::Gap(key) => {
                     self.take_steps(&mut steps)?;

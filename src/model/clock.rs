@@ -11,6 +11,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::fact::Stamp;
 
+/// The interval in ms at which a thread advances the awake clock, and checks whether instances have expired.
+pub const TICK_MS: u64 = 50;
+
 /// The time that the clock for heartbeats shows when the process starts: one day instead of 0. Other nodes may report
 /// heartbeats that clients sent before this process started, and these need a time on this clock too.
 pub const AWAKE_START_MS: u64 = 86_400_000;

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::account::AccountChange;
 use super::configuration::{ConfigurationChange, Key};
 use super::fact::{Fact, Stamp, Version};
+use super::maintenance::MaintenanceChange;
 use super::subscription::{Subscription, SubscriptionKey};
 use super::{ClusterKey, ClusterSettings, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings};
 
@@ -160,6 +161,8 @@ pub enum Command {
     /// Works like [`TurnHealthy`](Self::TurnHealthy), because the port has accepted a probe. Does nothing unless the
     /// instance is presumed dead for a silent or closed port: another service may have taken that port over meanwhile.
     Reopen(InstanceKey),
+    /// Begins or ends maintenances. If its guard fails, the outcome is [`Outcome::Outdated`] without any key.
+    Maintenance(Box<MaintenanceChange>),
 }
 
 /// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.

@@ -35,10 +35,12 @@ pub(crate) const AUTHORS: Level = TRIM;
 pub(crate) const CHANGE_SETS: Level = TRIM;
 /// The level that has variants by tag and by labels, and variants in the history.
 pub(crate) const VARIANTS: Level = TRIM;
+/// The level that has maintenances.
+pub(crate) const MAINTENANCES: Level = 6;
 /// The lowest level that a nacre member must know. Stored data may have any level.
 pub(crate) const FLOOR: Level = 5;
 /// The highest level that this program knows.
-pub(crate) const KNOWN: Level = TRIM;
+pub(crate) const KNOWN: Level = MAINTENANCES;
 
 /// Whether data of this level can be decoded with the types of this program. Level 1 has a reader of its own.
 pub(crate) fn is_readable(level: Level) -> bool {

@@ -144,6 +144,14 @@ impl Kind {
 /// Explains a [`Why::Request`] that has only set the health. It has no word of its own, because 0.7.0 couldn't read one.
 pub(crate) const MARKED_UNHEALTHY: &str = "it was marked as unhealthy";
 
+/// The detail of an entry begins with this word if a maintenance has taken its instance offline or put it online.
+const MAINTENANCE: &str = "maintenance";
+
+/// Returns the detail of such an entry.
+pub(crate) fn maintenance_detail(reason: &str) -> String {
+    if reason.is_empty() { MAINTENANCE.to_owned() } else { format!("{MAINTENANCE}: {reason}") }
+}
+
 impl Why {
     /// Returns the cause as the end of a sentence.
     pub(crate) fn explained(self) -> &'static str {
@@ -266,11 +274,12 @@ pub(crate) struct Suspect {
 
 impl fmt::Display for Suspect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Entry { subject, action, instance, user, .. } = &self.change;
+        let Entry { subject, action, instance, user, detail, .. } = &self.change;
         let what = instance.as_ref().map_or_else(|| subject.to_string(), |instance| format!("instance {instance}"));
         let verb = if self.change.is_publication() { "published" } else { action.word() };
         write!(f, "{} s after {what} was {verb}", self.before_ms / 1_000)?;
-        user.iter().try_for_each(|user| write!(f, " by {user}"))
+        user.iter().try_for_each(|user| write!(f, " by {user}"))?;
+        if self.change.is_about_maintenance() { write!(f, " ({detail})") } else { Ok(()) }
     }
 }
 
@@ -310,6 +319,10 @@ impl Entry {
     /// Returns the service to which the provider of an outage has moved.
     pub(crate) fn moved_to(&self) -> Option<&Subject> {
         self.hints.near.as_deref().filter(|_| self.subject.kind == Kind::Outage)
+    }
+
+    pub(crate) fn is_about_maintenance(&self) -> bool {
+        self.subject.kind == Kind::Instance && self.detail.starts_with(MAINTENANCE)
     }
 
     pub(crate) fn is_publication(&self) -> bool {

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Row;
 use super::configuration::RecordKey;
-use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, VARIANTS};
+use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, MAINTENANCES, VARIANTS};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -47,6 +47,7 @@ row_kinds! {
     Doubt,
     ChangeSets,
     Variants,
+    Maintenances,
 }
 
 impl RowKind {
@@ -70,6 +71,7 @@ impl RowKind {
             Row::Configuration(RecordKey::Doubt, _) => RowKind::Doubt,
             Row::Configuration(RecordKey::ChangeSet(_), _) => RowKind::ChangeSets,
             Row::Configuration(RecordKey::Variant(..), _) => RowKind::Variants,
+            Row::Maintenance(..) => RowKind::Maintenances,
         }
     }
 
@@ -99,6 +101,7 @@ impl RowKind {
             RowKind::Doubt => ["note that configurations may be lost", "notes that configurations may be lost"],
             RowKind::ChangeSets => ["change set", "change sets"],
             RowKind::Variants => ["text by tag or labels", "texts by tag or labels"],
+            RowKind::Maintenances => ["maintenance", "maintenances"],
         };
         if count == 1 { one } else { many }
     }
@@ -109,7 +112,7 @@ impl RowKind {
             Self::PersistentInstances | Self::Services | Self::Clusters => true,
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
-            Self::ChangeSets | Self::Variants => true,
+            Self::ChangeSets | Self::Variants | Self::Maintenances => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -123,6 +126,7 @@ impl RowKind {
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => CONFIGURATIONS,
             Self::ChangeSets => CHANGE_SETS,
             Self::Variants => VARIANTS,
+            Self::Maintenances => MAINTENANCES,
         }
     }
 }

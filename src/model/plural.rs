@@ -11,3 +11,13 @@ pub(crate) fn counted(count: impl Display, noun: &str) -> String {
 pub(crate) fn is_one(count: impl Display) -> bool {
     count.to_string().parse() == Ok(1_u8)
 }
+
+/// Names the first few of `all`, and counts the rest.
+pub(crate) fn some_of(all: &[impl Display]) -> String {
+    const NAMED: usize = 3;
+    let named: Vec<_> = all.iter().take(NAMED).map(ToString::to_string).collect();
+    match all.len() - named.len() {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}

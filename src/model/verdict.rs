@@ -8,3 +8,9 @@ pub(crate) enum Verdict {
     /// Something is wrong or left out, for example because the server has lost data.
     Bad,
 }
+
+impl Verdict {
+    pub(crate) fn of(is_good: bool) -> Self {
+        if is_good { Self::Good } else { Self::Bad }
+    }
+}

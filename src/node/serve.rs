@@ -8,6 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, select};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
 
 use super::grpc::{self, GrpcServer};
 use super::lookup::{self, MemberLookup};
@@ -16,7 +17,7 @@ use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, 
 use crate::alarms;
 use crate::api::accounts::{directory, lapse};
 use crate::api::admit::callers;
-use crate::api::{App, SwitchLookup, age, configurations, fitness, incidents, room};
+use crate::api::{App, SwitchLookup, age, configurations, fitness, former, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
@@ -116,8 +117,11 @@ impl Parts {
         let (close, closing) = oneshot::channel();
         let group = self.group.clone();
         let registry = app.registry.clone();
+        let is_kept = app.store_settings.durability != Durability::Off;
+        let audience = if is_kept { Some(tokio::spawn(erased(former::keep(app.clone())))) } else { None };
         let leave = async move {
             let _ = closing.await;
+            audience.iter().for_each(JoinHandle::abort);
             registry.machines().note_stop();
             if let Some(grpc) = grpc {
                 grpc.stop().await;

@@ -200,6 +200,7 @@ impl State {
             Some(subscription) => {
                 subscription.is_too_large = bytes.is_none();
                 subscription.lacks_list = true;
+                subscription.receipt.note_sent(target.number.cast_unsigned());
                 std::mem::replace(&mut subscription.unacknowledged, number)
             }
             None => None,
@@ -233,6 +234,9 @@ impl State {
         self.deaf.acknowledged(from);
         let Some(sent) = self.unacknowledged.remove(from, number) else { return false };
         self.periods.add(at_ms.saturating_sub(sent.ready_ms));
+        if let Some(subscription) = self.subscriptions.get_mut(&sent.service, &sent.key) {
+            subscription.receipt.note_acknowledged(number.cast_unsigned());
+        }
         self.settle(&sent, number);
         true
     }

@@ -31,6 +31,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::deliveries::{Deliveries, Delivery};
+use super::receipt::{Receipt, Recipient};
 use super::throttle::Throttle;
 use crate::model::{DEFAULT_APP, ServiceKey};
 use crate::registry::{Before, Change};
@@ -114,6 +115,7 @@ struct TopicState {
     retry_ms: Option<u64>,
     /// Whether the client has acknowledged the last list that was sent.
     is_acknowledged: bool,
+    receipt: Receipt,
 }
 
 impl OutboxState {
@@ -160,6 +162,7 @@ impl Outbox {
         };
         if let Some(of_topic) = state.topics.get_mut(&topic) {
             of_topic.due = None;
+            of_topic.receipt.note_building();
         }
         Poll::Ready(topic)
     }
@@ -188,6 +191,7 @@ impl Outbox {
         of_topic.retry_ms = None;
         of_topic.is_acknowledged = false;
         of_topic.awaited = Some(message);
+        of_topic.receipt.note_sent(message);
         state.awaited.insert(message, (topic.clone(), deliveries.begin()));
         true
     }
@@ -209,6 +213,7 @@ impl Outbox {
         let (topic, delivery) = state.awaited.remove(&message)?;
         if is_acknowledged {
             delivery.acknowledge();
+            state.topics.get_mut(&topic)?.receipt.note_acknowledged(message);
         }
         let of_topic = state.topics.get_mut(&topic).filter(|of_topic| of_topic.awaited == Some(message))?;
         of_topic.awaited = None;
@@ -313,6 +318,9 @@ impl Streams {
         }
         let mut changed = HashSet::new();
         for change in changes {
+            if let Some(service) = change.withdrawal() {
+                self.note_withdrawal(service.key());
+            }
             let service = match change {
                 Change::Put { before: Before::Same, .. } => continue,
                 Change::Put { slot, before: Before::Other(before), .. } if slot.with(|now| now.looks_like(before)) => {
@@ -321,6 +329,7 @@ impl Streams {
                 Change::Put { service, .. }
                 | Change::Removed { service, .. }
                 | Change::Settings { service, .. }
+                | Change::Maintenance { service, .. }
                 | Change::Presumption { service } => service,
                 Change::Unchanged { .. }
                 | Change::Unlisted(_)
@@ -336,6 +345,31 @@ impl Streams {
             self.changed.lock().extend(changed);
             self.wake.notify_one();
         }
+    }
+
+    /// Notes that an instance of `service` has been taken offline.
+    fn note_withdrawal(&self, service: &ServiceKey) {
+        for subscriber in self.state.lock().services.get(service).into_iter().flat_map(HashMap::values) {
+            let mut of_client = subscriber.outbox.state.lock();
+            for (_, topic) in &subscriber.topics {
+                of_client.topics.get_mut(topic).into_iter().for_each(|one| one.receipt = Receipt::Due);
+            }
+        }
+    }
+
+    pub(super) fn recipients(&self, service: &ServiceKey) -> Vec<Recipient> {
+        let describe = |Subscriber { outbox, topics }: &Subscriber| {
+            let (client, of_client) = (outbox.client()?, outbox.state.lock());
+            let mut own = topics.iter().filter_map(|(_, topic)| of_client.topics.get(topic));
+            Some(Recipient {
+                ip: client.address.ip().to_canonical(),
+                app: client.app().to_owned(),
+                agent: client.agent.to_string(),
+                is_connected: true,
+                has_list: own.all(|one| one.receipt == Receipt::Confirmed),
+            })
+        };
+        self.state.lock().services.get(service).into_iter().flat_map(HashMap::values).filter_map(describe).collect()
     }
 
     /// Waits until a service has changed.

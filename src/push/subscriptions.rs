@@ -15,6 +15,7 @@ use std::ops::SubAssign;
 use std::sync::Arc;
 
 use super::Proof;
+use super::receipt::{Receipt, Recipient};
 use super::unstored::{SubscriptionChange, Unstored};
 use crate::model::ServiceKey;
 use crate::model::subscription::{Subscription, SubscriptionKey};
@@ -71,6 +72,7 @@ pub(crate) struct ActiveSubscription {
     pub(super) is_too_large: bool,
     /// Whether the client has neither acknowledged the last datagram nor asked for the list since.
     pub(super) lacks_list: bool,
+    pub(super) receipt: Receipt,
     /// Who has last asked for the list. A restored subscription has no proof, because none is stored.
     pub(super) proof: Option<Proof>,
 }
@@ -189,6 +191,7 @@ impl Subscriptions {
                 is_stored,
                 is_too_large: false,
                 lacks_list: false,
+                receipt: Receipt::Confirmed,
                 proof: None,
             },
         );
@@ -210,6 +213,7 @@ impl Subscriptions {
                     is_stored: true,
                     is_too_large: false,
                     lacks_list: false,
+                    receipt: Receipt::Due,
                     proof: None,
                 },
             );
@@ -259,6 +263,22 @@ impl Subscriptions {
         self.services.get(service).into_iter().flat_map(|of| of.all.values())
     }
 
+    /// Notes that an instance of `service` has been taken offline.
+    pub(super) fn note_withdrawal(&mut self, service: &ServiceKey) {
+        let all = self.services.get_mut(service).into_iter().flat_map(|of| of.all.values_mut());
+        all.for_each(|one| one.receipt = Receipt::Due);
+    }
+
+    pub(super) fn recipients(&self, service: &ServiceKey) -> impl Iterator<Item = Recipient> {
+        self.services.get(service).into_iter().flat_map(|of| &of.all).map(|(key, one)| Recipient {
+            ip: key.to.ip(),
+            app: one.subscription.app.to_string(),
+            agent: key.agent.to_string(),
+            is_connected: false,
+            has_list: one.receipt == Receipt::Confirmed,
+        })
+    }
+
     /// Iterates over the subscriptions of all services.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&ServiceKey, &SubscriberKey, &ActiveSubscription)> {
         self.services.iter().flat_map(|(service, of)| of.all.iter().map(move |(key, one)| (service, &**key, one)))
@@ -304,7 +324,8 @@ impl Subscriptions {
     ) -> Vec<(Arc<SubscriberKey>, bool)> {
         let since_ms = now_ms.saturating_sub(life_ms);
         self.remove_of(service, |_, subscription| subscription.heard_ms < since_ms, ended);
-        let Some(of) = self.services.get(service) else { return Vec::new() };
+        let Some(of) = self.services.get_mut(service) else { return Vec::new() };
+        of.all.values_mut().for_each(|one| one.receipt.note_building());
         of.all.iter().map(|(key, one)| (key.clone(), one.subscription.grouped_names)).collect()
     }
 

@@ -68,6 +68,13 @@ pub enum Change {
         /// The service that the instance belongs to.
         service: Arc<Service>,
     },
+    /// Instances have come under a maintenance or left it, and nothing else about them has changed.
+    Maintenance {
+        /// The service that the instances belong to.
+        service: Arc<Service>,
+        /// The instances.
+        slots: Vec<Arc<Slot>>,
+    },
 }
 
 /// What was registered at the address of an instance before the instance was added or replaced.
@@ -84,6 +91,7 @@ pub enum Before {
 
 impl Change {
     /// Returns the instance that this change has added, altered or removed. A repeated registration alters nothing.
+    /// Both states are as they are shown.
     pub(crate) fn transition(&self) -> Option<(&Arc<Service>, &Arc<Slot>, Transition)> {
         let (service, slot, before) = match self {
             Change::Put { service, slot, before: Before::Missing, .. } => (service, slot, None),
@@ -91,8 +99,23 @@ impl Change {
             Change::Removed { service, slot, .. } => (service, slot, Some(slot.instance())),
             _ => return None,
         };
-        let after = matches!(self, Change::Put { .. }).then(|| slot.instance());
-        Some((service, slot, Transition { before, after }))
+        let after = matches!(self, Change::Put { .. }).then(|| slot.shown());
+        Some((service, slot, Transition { before: before.map(|before| slot.show(before)), after }))
+    }
+
+    /// Returns the service from which this change has taken an instance offline, if it has.
+    pub(crate) fn withdrawal(&self) -> Option<&Service> {
+        match self {
+            Change::Maintenance { service, slots } if slots.iter().any(|slot| slot.is_under_maintenance()) => {
+                Some(service)
+            }
+            Change::Put { service, slot, before: Before::Other(before), .. }
+                if before.enabled && slot.with(|now| !now.enabled) =>
+            {
+                Some(service)
+            }
+            _ => None,
+        }
     }
 
     /// Sets the cause of a change. The registry doesn't know why it is changed, so it creates each change with a

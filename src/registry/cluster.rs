@@ -45,8 +45,8 @@ pub struct CheckTimes {
     worst_ms: AtomicI64,
     /// Moving average of the duration of a health check in ms. The value is -1 while the cluster is not checked.
     smoothed_ms: AtomicI64,
-    /// When and why the latest check of an instance has failed, by [`Slot::address`].
-    failures: Mutex<BTreeMap<u64, FailedCheck>>,
+    /// The latest check of each instance, by [`Slot::address`]. A passed one has its time in ms on the `AwakeClock`.
+    latest: Mutex<BTreeMap<u64, Result<u64, FailedCheck>>>,
 }
 
 impl Default for CheckTimes {
@@ -55,7 +55,7 @@ impl Default for CheckTimes {
             best_ms: AtomicI64::new(i64::MAX),
             worst_ms: AtomicI64::new(0),
             smoothed_ms: AtomicI64::new(-1),
-            failures: Mutex::default(),
+            latest: Mutex::default(),
         }
     }
 }
@@ -71,16 +71,21 @@ impl CheckTimes {
         }
     }
 
-    /// Keeps the failure of the latest check of an instance. `None` forgets it.
-    pub(crate) fn set_failure(&self, slot: &Slot, failure: Option<FailedCheck>) {
-        match failure {
-            Some(failure) => self.failures.lock().insert(slot.address(), failure),
-            None => self.failures.lock().remove(&slot.address()),
+    /// Keeps the latest check of an instance. `None` forgets it.
+    pub(crate) fn set_latest(&self, slot: &Slot, check: Option<Result<u64, FailedCheck>>) {
+        match check {
+            Some(check) => self.latest.lock().insert(slot.address(), check),
+            None => self.latest.lock().remove(&slot.address()),
         };
     }
 
     pub(crate) fn failure(&self, slot: &Slot) -> Option<FailedCheck> {
-        self.failures.lock().get(&slot.address()).copied()
+        self.latest.lock().get(&slot.address())?.err()
+    }
+
+    /// Returns the time of the latest check of an instance, if that has passed.
+    pub(crate) fn passed_ms(&self, slot: &Slot) -> Option<u64> {
+        self.latest.lock().get(&slot.address())?.ok()
     }
 
     /// The durations of the shortest and the longest check in ms. Before the first check they are `i64::MAX` and 0, as

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Registry, Service, Slot};
 use crate::model::Instance;
 
-/// The slot of an instance, and the content that it had.
+/// The slot of an instance, and the content with which it was shown.
 pub(crate) type Listed = (Arc<Slot>, Arc<Instance>);
 
 /// All services and instances. It shares its values with the registry.
@@ -21,7 +21,7 @@ impl Registry {
         let mut instances = Vec::with_capacity(self.instance_count());
         let mut services = Vec::with_capacity(self.service_count());
         for service in self.services() {
-            instances.extend(service.slots().into_iter().map(|slot| (slot.clone(), slot.instance())));
+            instances.extend(service.slots().into_iter().map(|slot| (slot.clone(), slot.shown())));
             services.push((service, instances.len()));
         }
         Listing { services, instances }

@@ -133,10 +133,10 @@ pub struct ServiceView {
 }
 
 impl ServiceView {
-    /// All instances with their current content, in order of cluster, IP address and port. Each [`Slot`] holds the time
+    /// All instances as they are shown now, in order of cluster, IP address and port. Each [`Slot`] holds the time
     /// of the last heartbeat.
     pub(crate) fn instances(&self) -> Vec<(Arc<Slot>, Arc<Instance>)> {
-        self.slots.iter().map(|slot| (slot.clone(), slot.instance())).collect()
+        self.slots.iter().map(|slot| (slot.clone(), slot.shown())).collect()
     }
 
     /// Returns the same instances, but without those that are presumed dead.

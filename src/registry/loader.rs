@@ -140,7 +140,7 @@ impl<'r> Loader<'r> {
             Row::Instance(key, _) => Some(&key.service),
             Row::Cluster(key, _) => Some(&key.service),
             Row::Service(key, _) => Some(key),
-            Row::Setting(..) | Row::Subscription(..) | Row::Configuration(..) => None,
+            Row::Setting(..) | Row::Subscription(..) | Row::Configuration(..) | Row::Maintenance(..) => None,
         };
         if let Some(hash) = service.map(|key| self.hash(&key.namespace, &key.name))
             && let Some(waiting) = self.places.get(&hash).and_then(|index| self.waiting.get_mut(*index))
@@ -176,6 +176,11 @@ impl Waiting {
         let key = self.service.key();
         if registry.unlisted.any(key, |_| true) {
             self.slots.iter().for_each(|slot| registry.unlisted.remove(&slot.key(key)));
+        }
+        if registry.maintenances.count() > 0 {
+            for slot in &self.slots {
+                slot.set_under_maintenance(registry.maintenances.covering(key, slot.ip(), slot.port()).is_some());
+            }
         }
         let count = self.slots.len();
         let replacing = self.service.add_missing(std::mem::take(&mut self.slots));

@@ -12,6 +12,7 @@ use std::vec::IntoIter;
 use super::{Registry, Service, Slot};
 use crate::model::configuration::RecordKey;
 use crate::model::kind::RowKind;
+use crate::model::maintenance::MaintenanceKey;
 use crate::model::settings::SettingKey;
 use crate::model::subscription::SubscriptionKey;
 use crate::model::{InstanceKey, Row, ServiceKey};
@@ -20,6 +21,7 @@ use crate::model::{InstanceKey, Row, ServiceKey};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Table {
     Settings,
+    Maintenances,
     Services,
     Unlisted,
     Subscriptions,
@@ -39,6 +41,7 @@ impl Table {
             RowKind::Switches | RowKind::Namespaces | RowKind::RaftPosition => &[Self::Settings],
             RowKind::Users | RowKind::Roles | RowKind::Permissions => &[Self::Settings],
             RowKind::Subscriptions => &[Self::Subscriptions],
+            RowKind::Maintenances => &[Self::Maintenances],
             RowKind::Configurations | RowKind::BetaTexts | RowKind::Revisions => &[Self::Configurations],
             RowKind::TextPieces | RowKind::Doubt | RowKind::ChangeSets | RowKind::Variants => &[Self::Configurations],
         }
@@ -50,6 +53,7 @@ impl Table {
 #[derive(Default)]
 pub struct RowCursor {
     settings: IntoIter<SettingKey>,
+    maintenances: IntoIter<MaintenanceKey>,
     subscriptions: IntoIter<SubscriptionKey>,
     unlisted: IntoIter<InstanceKey>,
     configurations: IntoIter<RecordKey>,
@@ -79,6 +83,10 @@ impl RowCursor {
         for table in Table::with_rows(|_| true).into_iter().filter(is_wanted) {
             match table {
                 Table::Settings => cursor.settings = registry.settings.keys().into_iter(),
+                Table::Maintenances => {
+                    let keys: Vec<_> = registry.maintenances.all().into_iter().map(|(key, _)| key).collect();
+                    cursor.maintenances = keys.into_iter();
+                }
                 Table::Services => {
                     let keys: Vec<_> = registry.services().iter().map(|service| service.key().clone()).collect();
                     cursor.services = keys.into_iter();
@@ -113,6 +121,10 @@ impl RowCursor {
             if let Some(key) = self.settings.next() {
                 let Some(setting) = registry.settings.get(&key) else { continue };
                 return Some(Row::Setting(key, Some(setting)));
+            }
+            if let Some(key) = self.maintenances.next() {
+                let Some(maintenance) = registry.maintenances.get(&key) else { continue };
+                return Some(Row::Maintenance(key, Some(maintenance)));
             }
             if let Some(key) = self.services.next() {
                 let Some(service) = registry.find_service(&key) else { continue };

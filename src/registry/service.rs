@@ -248,11 +248,11 @@ impl Service {
 
     /// Whether clients find an instance to send their requests to.
     pub(crate) fn has_usable(&self) -> bool {
-        self.any(|slot| slot.with(Instance::is_usable))
+        self.any(|slot| slot.is_usable())
     }
 
     pub(crate) fn count_usable(&self, test: impl Fn(&Slot) -> bool) -> usize {
-        self.state.read().slots.iter().filter(|slot| slot.with(Instance::is_usable) && test(slot)).count()
+        self.state.read().slots.iter().filter(|slot| slot.is_usable() && test(slot)).count()
     }
 
     /// Counts clusters and instances. This looks at every instance.
@@ -264,8 +264,9 @@ impl Service {
         for slot in &state.slots {
             slot.with(|instance| {
                 counts.healthy += usize::from(instance.healthy);
-                counts.enabled += usize::from(instance.enabled);
-                counts.serving += usize::from(instance.healthy && instance.enabled);
+                let is_enabled = instance.enabled && !slot.is_under_maintenance();
+                counts.enabled += usize::from(is_enabled);
+                counts.serving += usize::from(instance.healthy && is_enabled);
                 counts.changed_ms = counts.changed_ms.max(instance.changed_ms());
             });
         }

@@ -36,8 +36,8 @@ pub struct Slot {
     /// and has passed no health check.
     usable_s: AtomicU32,
     /// Time of the last heartbeat in ms on the clock for heartbeats (`AwakeClock`). The upper bits hold the flags
-    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`], [`SPARED`], [`UNCONFIRMED`]
-    /// and [`CLOSED_PORT`].
+    /// [`FADING`], [`REMOVING`], [`LATE`], [`PRESUMED_DEAD`], [`BY_SILENCE`], [`REMOTE`], [`SPARED`], [`UNCONFIRMED`],
+    /// [`CLOSED_PORT`] and [`MAINTENANCE`].
     last_beat: AtomicU64,
     /// The digest (hash) of the instance, see [`digest`].
     digest: AtomicU64,
@@ -73,8 +73,10 @@ const SPARED: u64 = 1 << 57;
 const UNCONFIRMED: u64 = 1 << 56;
 /// Bit in `last_beat`, see [`Slot::has_closed_port`].
 const CLOSED_PORT: u64 = 1 << 55;
+/// Bit in `last_beat`, see [`Slot::is_under_maintenance`].
+const MAINTENANCE: u64 = 1 << 54;
 /// Mask of the bits in `last_beat` that hold the time.
-const TIME: u64 = CLOSED_PORT - 1;
+const TIME: u64 = MAINTENANCE - 1;
 
 /// Says whether a heartbeat came in time, or after the node had given up waiting for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,9 +195,36 @@ impl Slot {
         }
     }
 
-    /// Returns the current content of the instance.
+    /// Returns the current content of the instance as it is stored. Clients and operators get `shown` instead.
     pub fn instance(&self) -> Arc<Instance> {
         self.instance.read().clone()
+    }
+
+    /// Returns the current content with a maintenance on top, if one covers the instance.
+    pub(crate) fn shown(&self) -> Arc<Instance> {
+        self.show(self.instance())
+    }
+
+    /// Puts the present maintenance of the instance on top of any of its contents.
+    #[inline]
+    pub(super) fn show(&self, content: Arc<Instance>) -> Arc<Instance> {
+        if self.is_under_maintenance() { Arc::new(content.under_maintenance()) } else { content }
+    }
+
+    /// Whether a maintenance covers the instance.
+    #[inline]
+    pub(crate) fn is_under_maintenance(&self) -> bool {
+        self.has(MAINTENANCE)
+    }
+
+    /// Returns whether this is a change.
+    pub(super) fn set_under_maintenance(&self, is_covered: bool) -> bool {
+        self.set_flag(MAINTENANCE, is_covered)
+    }
+
+    /// Whether clients would send requests to the instance.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.with(Instance::is_usable) && !self.is_under_maintenance()
     }
 
     /// Passes the current content of the instance to `read`. That is cheaper than [`instance`](Self::instance), which
@@ -217,11 +246,11 @@ impl Slot {
         before
     }
 
-    /// Returns the content of the instance unless it is presumed dead, because clients don't get it then.
+    /// Returns the instance as it is shown, unless it is presumed dead, because clients don't get it then.
     pub fn for_clients(&self) -> Option<Arc<Instance>> {
         // `set` ends the presumption last. Reading it first keeps a returning instance from showing as unhealthy.
         let is_presumed_dead = self.is_presumed_dead();
-        Some(self.instance()).filter(|instance| instance.healthy || !is_presumed_dead)
+        Some(self.shown()).filter(|instance| instance.healthy || !is_presumed_dead)
     }
 
     /// The hash of the address of the instance. It is equal on all nodes, see `digest::of_address`.
@@ -243,7 +272,7 @@ impl Slot {
     /// Notes a heartbeat that the client sent at `now_ms`. This takes no lock.
     #[must_use = "a beat that comes too late must not be acknowledged"]
     pub(crate) fn beat(&self, now_ms: u64) -> Arrival {
-        let kept = PRESUMED_DEAD | BY_SILENCE | REMOTE | SPARED;
+        let kept = PRESUMED_DEAD | BY_SILENCE | REMOTE | SPARED | MAINTENANCE;
         let noted = self.update(|before| (before & REMOVING == 0).then_some(now_ms | before & kept));
         match noted {
             Ok(before) if before & (FADING | PRESUMED_DEAD) == 0 => Arrival::InTime,

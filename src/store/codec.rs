@@ -49,7 +49,7 @@ pub(crate) fn check_size(row: &Row) -> Result<()> {
         Row::Instance(_, Some(instance)) => bytes - format().serialized_size(&instance.version).unwrap_or_default(),
         Row::Instance(_, None) => bytes.saturating_add(TOMBSTONE_BYTES),
         Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => bytes,
-        Row::Configuration(..) => bytes,
+        Row::Configuration(..) | Row::Maintenance(..) => bytes,
     };
     if bytes <= MAX_ROW_BYTES as u64 {
         return Ok(());

@@ -10,6 +10,7 @@
 
 mod behind;
 mod compact;
+mod drains;
 mod export;
 mod file_owner;
 mod format;

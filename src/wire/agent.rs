@@ -99,6 +99,16 @@ fn version(name: &str) -> Version {
     Version::parse(marked.or_else(|| name.get(1..)).unwrap_or_default())
 }
 
+/// Whether the library with this `User-Agent` keeps its old list of instances by default when it gets an empty one. That
+/// for Node.js calls itself the first one for Java, and that for Python only does so over a connection.
+pub(crate) fn ignores_empty_lists(agent: &str, is_connected: bool) -> bool {
+    let is = |name| agent.starts_with(name);
+    is("Nacos-Go-Client")
+        || is("Nacos-Rust-Client")
+        || (is("Nacos-Python-Client") && is_connected)
+        || agent == "Nacos-Java-Client:v1.0.0"
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -152,6 +152,9 @@ pub(crate) struct Listed {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Audience {
     pub(crate) listeners: Vec<Listener>,
+    /// A sentence for each listener that a node had before its recent start, and that is not back.
+    #[serde(default)]
+    pub(crate) awaited: Vec<String>,
     /// The members whose listeners are not known.
     pub(crate) missing_members: Vec<String>,
 }

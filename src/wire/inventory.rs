@@ -8,7 +8,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::GROUP_SEPARATOR;
+use crate::model::maintenance::Endpoint;
+use crate::model::{GROUP_SEPARATOR, ServiceKey};
 
 /// What an operator wants to know first about a node.
 #[derive(Serialize, Deserialize)]
@@ -29,6 +30,8 @@ pub(crate) struct Status {
     pub(crate) last_start: Start,
     pub(crate) incidents: Vec<Incident>,
     pub(crate) node_alerts: Vec<NodeAlert>,
+    #[serde(default)]
+    pub(crate) maintenances: Vec<Maintenance>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -65,7 +68,7 @@ pub(crate) struct Start {
 }
 
 /// The names of a service or a configuration.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Name {
     pub(crate) namespace_id: String,
@@ -76,6 +79,10 @@ pub(crate) struct Name {
 impl Name {
     pub(crate) fn grouped(&self) -> String {
         [&self.group_name, GROUP_SEPARATOR, &self.name].concat()
+    }
+
+    pub(crate) fn key(&self) -> ServiceKey {
+        ServiceKey::new(&self.namespace_id, &self.grouped())
     }
 }
 
@@ -104,6 +111,37 @@ pub(crate) struct NodeAlert {
     pub(crate) detail: String,
 }
 
+/// Keeps the instances of a service at one address from callers.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Maintenance {
+    #[serde(flatten)]
+    pub(crate) service: Name,
+    pub(crate) ip: String,
+    /// `None` stands for all ports.
+    pub(crate) port: Option<i32>,
+    pub(crate) since_ms: u64,
+    pub(crate) user: Option<String>,
+    /// The IP address that the request came from.
+    pub(crate) from: String,
+    pub(crate) reason: String,
+}
+
+impl Maintenance {
+    pub(crate) fn endpoint(&self) -> Endpoint {
+        Endpoint::new(&self.ip, self.port)
+    }
+
+    pub(crate) fn address(&self) -> String {
+        self.endpoint().to_string()
+    }
+
+    /// Returns the user who has begun the maintenance, or else the address from which that was done.
+    pub(crate) fn author(&self) -> &str {
+        self.user.as_ref().unwrap_or(&self.from)
+    }
+}
+
 /// A line in the list of services.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -112,6 +150,8 @@ pub(crate) struct ServiceCounts {
     pub(crate) service: Name,
     pub(crate) usable_instances: usize,
     pub(crate) instances: usize,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) maintenances: Vec<Maintenance>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -124,9 +164,11 @@ pub(crate) struct Service {
     pub(crate) subscribers: Option<Vec<Subscriber>>,
     /// The members that have not named their subscribers.
     pub(crate) missing_members: Vec<String>,
+    #[serde(default)]
+    pub(crate) maintenances: Vec<Maintenance>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Instance {
     pub(crate) ip: String,
@@ -136,6 +178,9 @@ pub(crate) struct Instance {
     pub(crate) usable: bool,
     pub(crate) healthy: bool,
     pub(crate) enabled: bool,
+    /// Whether a maintenance covers the instance, which is then not enabled either.
+    #[serde(default)]
+    pub(crate) maintenance: bool,
     pub(crate) weight: f64,
     pub(crate) metadata: BTreeMap<String, String>,
 }
@@ -150,7 +195,7 @@ pub(crate) struct Subscriber {
 }
 
 /// An instance that was found by its address.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Found {
     #[serde(flatten)]
     pub(crate) service: Name,

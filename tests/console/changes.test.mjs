@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { useConsole } from "./console.mjs";
+import { takeOffline } from "./offline.mjs";
 import { becomes } from "./until.mjs";
 
 const console = useConsole();
@@ -66,7 +67,7 @@ test("an edit changes only what was edited", async (t) => {
 
 test("an instance is taken offline, and put back by undo", async (t) => {
   const tab = await console.open(t, "service?serviceName=user-profile");
-  await rowOf(tab, "10.0.12.3").getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(rowOf(tab, "10.0.12.3"));
   await rowOf(tab, "10.0.12.3").getByText("offline", { exact: true }).waitFor();
   assert.equal((await instances("user-profile"))["10.0.12.3"].enabled, false);
   await tab.getByRole("status").getByRole("button", { name: "Undo" }).click();
@@ -77,7 +78,7 @@ test("an instance is taken offline, and put back by undo", async (t) => {
 test("all ticked instances at an address are taken offline in all services", async (t) => {
   const tab = await console.open(t, "services?q=10.0.4.2");
   await tab.getByRole("checkbox", { name: "Select all on this page" }).check();
-  await tab.locator("header").getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(tab.locator("header"));
   for (const service of ["order-service", "providers:com.acme.order.api.OrderWriteService:1.0.0:"]) {
     const listed = async () => (await console.server.instances(service)).some((one) => one.ip === "10.0.4.2");
     await becomes(listed, false);
@@ -87,13 +88,35 @@ test("all ticked instances at an address are taken offline in all services", asy
 test("the last healthy instance is only taken after a question", async (t) => {
   await console.clients.register({ serviceName: "alone", ip: "10.9.9.9", port: 80 });
   const tab = await console.open(t, "service?serviceName=alone");
-  tab.removeAllListeners("dialog");
-  const asked = new Promise((resolve) =>
-    tab.once("dialog", (dialog) => dialog.dismiss().then(() => resolve(dialog.message()))),
-  );
   await rowOf(tab, "10.9.9.9").getByRole("button", { name: "Take offline" }).click();
-  assert.match(await asked, /No healthy instance would be left/);
+  await tab.getByRole("dialog").getByText("No healthy instance would be left").waitFor();
+  await tab.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
   assert.equal((await instances("alone"))["10.9.9.9"].enabled, true);
+});
+
+test("only a maintenance survives a new registration, and the overview shows it until it is ended", async (t) => {
+  const instance = (n) => ({ serviceName: "maintained", ip: `10.0.89.${n}`, port: 80, ephemeral: false });
+  const registerAll = () => Promise.all([1, 2, 3].map((n) => console.server.call("POST", "ns/instance", instance(n))));
+  const offline = async () => Object.values(await instances("maintained")).filter((one) => !one.enabled).map((one) => one.ip).sort();
+  await registerAll();
+  const tab = await console.open(t, "service?serviceName=maintained");
+  await takeOffline(rowOf(tab, "10.0.89.1"));
+  await tab.getByRole("status").getByText("Taken offline: 10.0.89.1:80").waitFor();
+  await rowOf(tab, "10.0.89.2").getByRole("button", { name: "Take offline" }).click();
+  const dialog = tab.getByRole("dialog");
+  await dialog.getByLabel("until I put it online").check();
+  await dialog.getByLabel("Reason").fill("<b>new disk</b>");
+  await dialog.getByRole("button", { name: "Take offline" }).click();
+  await becomes(offline, ["10.0.89.1", "10.0.89.2"]);
+  await registerAll();
+  await becomes(offline, ["10.0.89.2"]);
+
+  await console.server.call("DELETE", "ns/instance", instance(2));
+  const card = (await console.open(t, "")).locator("#maintenances");
+  await card.getByRole("row", { name: "<b>new disk</b>" }).getByRole("button").click();
+  await card.waitFor({ state: "detached" });
+  await registerAll();
+  await becomes(offline, []);
 });
 
 test("an instance is added and removed", async (t) => {
@@ -159,12 +182,12 @@ test("undo leaves an instance offline that was so before, and its button works a
   const tab = await console.open(t, "service?serviceName=undone");
   const enabled = async () => Object.values(await instances("undone")).map((one) => one.enabled);
   for (const ip of ["10.0.88.1", "10.0.88.2"]) await rowOf(tab, ip).getByRole("checkbox").check();
-  await tab.locator("header").getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(tab.locator("header"));
   await becomes(enabled, [false, false, true]);
   await tab.getByRole("status").getByText("Taken offline: 10.0.88.2:80").waitFor();
   await tab.getByRole("status").getByRole("button", { name: "Undo" }).click();
   await becomes(enabled, [false, true, true]);
-  await rowOf(tab, "10.0.88.2").getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(rowOf(tab, "10.0.88.2"));
   await becomes(enabled, [false, false, true]);
   await rowOf(tab, "10.0.88.2").getByRole("button", { name: "Put online" }).click();
   await becomes(enabled, [false, true, true]);

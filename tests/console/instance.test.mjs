@@ -5,6 +5,7 @@ import { assertUsable } from "./browser.mjs";
 import { useConsole } from "./console.mjs";
 import { HOSTILE } from "./data.mjs";
 import { VERSION, connectClient } from "./grpc.mjs";
+import { takeOffline } from "./offline.mjs";
 import { becomes } from "./until.mjs";
 
 const ADDRESS = { ip: "127.0.1.1", port: 20880 };
@@ -48,9 +49,7 @@ test("overrides stand beside the registered values until they are reset, whateve
   await tab.locator("section", { hasText: "Registration 2" }).getByText("tri", { exact: true }).waitFor();
   await edit(tab, { Weight: "5", Metadata: "protocol=dubbo" });
   await tab.locator("#overrides").waitFor();
-  tab.removeAllListeners("dialog");
-  tab.on("dialog", (lastInstance) => lastInstance.accept());
-  await tab.getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(tab.locator("main"));
   const rows = [["Weight", "5", "1"], ["Online", "no", "yes"], ["Metadata zone", "not set", "a"]];
   await becomes(() => tab.locator("#overrides td").allTextContents(), rows.flat());
   await assertUsable(tab);

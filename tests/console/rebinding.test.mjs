@@ -7,6 +7,7 @@ import { after, before, test } from "node:test";
 import { openBrowser, openTab } from "./browser.mjs";
 import { STAYS_WITHOUT_BEATS } from "./data.mjs";
 import { startServer } from "./server.mjs";
+import { takeOffline } from "./offline.mjs";
 import { becomes } from "./until.mjs";
 
 const FOREIGN_NAME = "rebound.example";
@@ -123,7 +124,7 @@ test("the console reads and changes the node under the name localhost", async (t
   const tab = await openTab(browser);
   t.after(() => tab.context().close());
   await tab.goto(`http://localhost:${node.port}/nacos/service?serviceName=orders`);
-  await tab.getByRole("row", { name: "10.0.0.1" }).getByRole("button", { name: "Take offline" }).click();
+  await takeOffline(tab.getByRole("row", { name: "10.0.0.1" }));
   await becomes(async () => (await node.instances("orders")).map(({ ip }) => ip), ["10.0.0.2"]);
   assert.deepEqual(tab.complaints, []);
 });

@@ -15,23 +15,23 @@ use crate::requests::Requests;
 use crate::server::{Server, free_port};
 use crate::wait::{wait_for_part, wait_for_value};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// An ephemeral instance with these metadata outlives a test.
-const LASTING: &str = "metadata=preserved.heart.beat.timeout=900000,preserved.ip.delete.timeout=900000";
+pub(crate) const LASTING: &str = "metadata=preserved.heart.beat.timeout=900000,preserved.ip.delete.timeout=900000";
 
-fn at(address: SocketAddr, line: &str) -> Done {
+pub(crate) fn at(address: SocketAddr, line: &str) -> Done {
     let done = execute(nacre().args(line.split(' ')).args(["--server", &address.to_string()]));
     let is_free_form = line.contains("--json") || line.starts_with("configs");
     assert!(is_free_form || done.out.lines().all(|line| line.chars().count() <= 100), "{}", done.out);
     done
 }
 
-fn run(server: &Server, line: &str) -> Done {
+pub(crate) fn run(server: &Server, line: &str) -> Done {
     at(server.address(), line)
 }
 
 /// Returns the lines of the output with single spaces between their words.
-fn lines(done: &Done) -> Vec<String> {
+pub(crate) fn lines(done: &Done) -> Vec<String> {
     done.out.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
@@ -45,7 +45,7 @@ fn status_tells_of_a_restart_an_incident_and_a_node_alert() {
     server.crash();
     server.change("PUT", "/v1/ns/service?serviceName=orders&protectThreshold=0&metadata=nacre.min-instances=1");
     server.change("PUT", "/v1/ns/instance/beat?serviceName=orders&ip=127.0.0.2&port=80");
-    run(&server, "offline 127.0.0.2").is(0, &["orders"]);
+    run(&server, "offline 127.0.0.2 -n public").is(0, &["orders"]);
     wait_for_part(PATIENCE, "public/DEFAULT_GROUP/orders is down since", || run(&server, "status").out);
     assert_eq!(server.ask_with("GET", "/v1/ns/operator/metrics", &[("X-Forwarded-For", "10.0.0.7")]).status, 403);
     wait_for_part(PATIENCE, "no setting lets other machines call", || run(&server, "status").out);
@@ -109,19 +109,20 @@ async fn offline_changes_only_enabled_for_each_kind_of_instance_at_the_address()
     };
     let (before, in_dev) = (instances(""), instances(" -n dev"));
 
-    let done = run(&server, "offline 127.0.0.2:81");
+    let done = run(&server, "offline 127.0.0.2:81 --until-restart -n public");
     assert_eq!(lines(&done)[1..], ["twins G 127.0.0.2:81 offline"; 2], "{}", done.printed());
-    let done = run(&server, "offline 127.0.0.2").is(0, &["connected", "服…服", "Already offline: 2 instances."]);
+    let done = run(&server, "offline 127.0.0.2 --until-restart -n public")
+        .is(0, &["connected", "服…服", "Already offline: 2 instances."]);
     assert!(!done.out.contains("twins"), "{}", done.out);
     assert_eq!(client.list("twins").await, ["127.0.0.20"]);
     assert!(client.list("connected").await.is_empty());
     assert_eq!(instances(" -n dev"), in_dev);
 
-    let result = run(&server, "online ::ffff:127.0.0.2 --json").is(0, &[]).json();
+    let result = run(&server, "online ::ffff:127.0.0.2 -n public --json").is(0, &[]).json();
     assert_eq!((result["changed"].as_array().unwrap().len(), &result["failed"]), (4, &json!([])));
     assert_eq!(instances(""), before);
     run(&server, "services G@@twins").is(0, &["1 subscriber", "shop"]);
-    run(&server, "online 127.0.0.2").is(0, &["Already online: 4 instances."]);
+    run(&server, "online 127.0.0.2 -n public").is(0, &["Already online: 4 instances."]);
     run(&server, "online 127.0.0.2:99").refuses(1, "no instance at 127.0.0.2:99 in the namespace public");
     run(&server, "online 127.0.0.2:http").refuses(2, "the port must be a number");
 }
@@ -165,8 +166,8 @@ fn a_user_sees_and_changes_only_what_their_rights_allow() {
     by("ann", "services A@@secret").refuses(1, "not found\n");
     by("ann", "configs get secret --group A").refuses(1, "not found\n");
 
-    let done = by("ann", "offline 127.0.0.2").is(1, &["permission w for :A:naming/cart"]);
-    assert_eq!((&*lines(&done)[1], done.err.lines().count()), ("orders B 127.0.0.2:80 offline", 1));
+    let done = by("ann", "offline 127.0.0.2").is(1, &["permission w for :A:naming/cart", "left of public/B/orders"]);
+    assert_eq!((&*lines(&done)[1], done.err.lines().count()), ("orders B 127.0.0.2:80 offline", 2));
     by("bob", "offline 127.0.0.2 --group A").is(0, &["cart"]);
 }
 
@@ -193,6 +194,6 @@ fn any_member_of_a_cluster_serves_the_commands_and_says_what_it_lacks() {
     trio.kill9(&[1, 2]);
     wait_for_value(PATIENCE, "lost members", 2, || run(&trio.servers[0], "status").out.matches(" DOWN").count());
     run(&trio.servers[0], "offline 127.0.0.2")
-        .is(1, &["s8", "can't set 127.0.0.2:80 of public/DEFAULT_GROUP/s0 offline"]);
+        .is(1, &["s8", "enabled=false is set instead", "can't set 127.0.0.2:80 of public/DEFAULT_GROUP/s0 offline"]);
     run(&trio.servers[0], "services s1").is(0, &["127.0.0.2:80", "are not known"]);
 }

@@ -38,6 +38,7 @@ mod like_2;
 mod limits;
 mod logs;
 mod machine;
+mod maintenances;
 mod members;
 mod metrics;
 mod migrate;

@@ -36,7 +36,7 @@ impl Subscriber {
     }
 
     /// Requests the list of a service and thereby subscribes to it. Returns the `cacheMillis` of the answer.
-    fn subscribe(&self, client: &mut Client, service: &str, client_ip: &str) -> i64 {
+    pub(crate) fn subscribe(&self, client: &mut Client, service: &str, client_ip: &str) -> i64 {
         subscribe(client, self.agent, self.port(), service, client_ip)
     }
 
@@ -55,7 +55,7 @@ impl Subscriber {
         Some(Pushed { number: datagram["lastRefTime"].as_i64().expect("a number"), list, from })
     }
 
-    fn acknowledge(&self, pushed: &Pushed) {
+    pub(crate) fn acknowledge(&self, pushed: &Pushed) {
         let ack = json!({"type": "push-ack", "lastRefTime": pushed.number.to_string(), "data": ""});
         self.socket.send_to(ack.to_string().as_bytes(), pushed.from).expect("sent");
     }

@@ -103,7 +103,7 @@ impl RowKey {
             Row::Instance(key, _) => Self::Instance(key.clone()),
             Row::Setting(key, _) => Self::Setting(key.clone()),
             Row::Subscription(key, _) => Self::Subscription(key.clone()),
-            Row::Configuration(..) => unreachable!("no generated operation writes a configuration"),
+            Row::Configuration(..) | Row::Maintenance(..) => unreachable!("no generated operation writes {row:?}"),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Works out which values a node may show for one subject.
 //!
-//! A subject has three values: whether it exists, its version, and the operator's setting. A read may show the value of
-//! the last write that is certain for its node, or of any later one. A write is uncertain if its answer was lost, if the
-//! durability mode allows its loss, or if it may not have reached that member. An expiry that the silence of a client
+//! A subject has four values: whether it exists, its version, the operator's setting, and a maintenance. A read may show the
+//! value of the last write that is certain for its node, or of any later one. A write is uncertain if its answer was lost, if
+//! the durability mode allows its loss, or if it may not have reached that member. An expiry that the silence of a client
 //! permits is an uncertain write too, see `lapses`.
 
 use crate::history::{Act, Answer, Durability, Event, History, Kind, Setting, Span, Subject};
@@ -58,6 +58,7 @@ impl<'h> Case<'h> {
             let has_peer = members.any(|peer| peer != *node && network.nodes[peer].serves(*span));
             let copies = match act {
                 _ if is_agreed => Copies::Agreed,
+                Act::Maintain(..) => Copies::Agreed,
                 Act::Remove(_) | Act::Update(..) if has_peer => Copies::AtPeer,
                 _ => Copies::None,
             };
@@ -135,7 +136,7 @@ impl<'h> Case<'h> {
     pub(crate) fn renewals(&self, span: Span) -> impl DoubleEndedIterator<Item = &Deed<'h>> {
         self.deeds.iter().filter(move |deed| match deed.act {
             _ if deed.span.from > span.to => false,
-            Act::Update(..) | Act::Takeover(_) | Act::Launched | Act::Reloaded => false,
+            Act::Update(..) | Act::Maintain(..) | Act::Takeover(_) | Act::Launched | Act::Reloaded => false,
             Act::Reachable => self.is_probed(),
             _ => true,
         })
@@ -202,6 +203,19 @@ impl<'h> Case<'h> {
         })
     }
 
+    /// Only an operator ends a maintenance.
+    pub(crate) fn maintenances(&self, node: usize, read: Span) -> Vec<bool> {
+        self.possible(node, read, false, [], 0, |act| {
+            if let Act::Maintain(begins, answer) = act { Some((*begins, answer)) } else { None }
+        })
+    }
+
+    /// Returns the settings that a reader may get, if the instance has one of these states of `maintenances`.
+    pub(crate) fn shown_settings(&self, node: usize, read: Span, maintenances: &[bool]) -> Vec<Setting> {
+        let settings = self.settings(node, read).into_iter();
+        settings.flat_map(|setting| maintenances.iter().map(move |lasts| setting.shown(*lasts))).collect()
+    }
+
     /// During a fault, a change also fails if too few peers have confirmed it.
     fn may_take_effect(&self, answer: &Answer) -> bool {
         match answer {
@@ -215,7 +229,7 @@ impl<'h> Case<'h> {
     fn is_crossed(&self, deed: &Deed<'_>, read: Span) -> bool {
         let is_update = |one: &Deed<'_>| matches!(one.act, Act::Update(_, answer) if self.may_take_effect(answer));
         match self.subject.kind {
-            _ if !self.network.is_cluster() => false,
+            _ if !self.network.is_cluster() || matches!(deed.act, Act::Maintain(..)) => false,
             // The update writes the whole copy, and so replaces a registration or removal.
             Kind::Beating { .. } if !is_update(deed) => {
                 let unknown = Span::new(deed.span.from, deed.known_to_all_from.min(read.to));

@@ -208,6 +208,11 @@ pub(crate) struct Setting {
 
 impl Setting {
     pub(crate) const REGISTERED: Self = Self { weight: 1, is_enabled: true };
+
+    /// Returns what readers get of the setting.
+    pub(crate) fn shown(self, is_under_maintenance: bool) -> Self {
+        Self { is_enabled: self.is_enabled && !is_under_maintenance, ..self }
+    }
 }
 
 /// An instance or a configuration as a reader gets it.
@@ -250,6 +255,8 @@ pub(crate) enum Act {
     /// A heartbeat, or a request on the connection that has registered the instance.
     Beat(Answer),
     Update(Setting, Answer),
+    /// An operator begins a maintenance at the address of the instance, or ends it.
+    Maintain(bool, Answer),
     /// The client has lost its network. Its process lives.
     CutOff,
     Died,
@@ -278,7 +285,7 @@ impl Act {
     /// Returns the answer to a request that is no read.
     pub(crate) fn answer(&self) -> Option<&Answer> {
         match self {
-            Self::Put(_, answer) | Self::Update(_, answer) => Some(answer),
+            Self::Put(_, answer) | Self::Update(_, answer) | Self::Maintain(_, answer) => Some(answer),
             Self::Remove(answer) | Self::Beat(answer) | Self::Takeover(answer) => Some(answer),
             _ => None,
         }

@@ -183,7 +183,10 @@ impl Trial<'_> {
             }
             Act::Read(view, shown) => self.check_read(span, *view, *shown),
             // The answer may be that of the service's owner.
-            Act::Beat(Answer::NotFound) | Act::Update(_, Answer::NotFound) | Act::Remove(Answer::NotFound) => {
+            Act::Beat(Answer::NotFound)
+            | Act::Update(_, Answer::NotFound)
+            | Act::Maintain(_, Answer::NotFound)
+            | Act::Remove(Answer::NotFound) => {
                 let may_lack = self.nodes(span).any(|node| case.existence(node, span).contains(&false));
                 require(may_lack, self.rule_of_loss(), "the node doesn't know it")
             }
@@ -253,7 +256,7 @@ impl Trial<'_> {
     fn check_read(&mut self, read: Span, view: View, shown: Option<Shown>) -> Check {
         let case = self.case;
         let existence = case.existence(self.node, read);
-        let settings = case.settings(self.node, read);
+        let settings = case.shown_settings(self.node, read, &case.maintenances(self.node, read));
         let may_be_drained = view != View::Catalog && settings.iter().any(|setting| !setting.is_enabled);
         if let Some(shown) = shown {
             require(existence.contains(&true), Rule::Kept, "it is there although it was removed")?;

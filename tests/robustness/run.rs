@@ -107,6 +107,9 @@ pub(crate) fn play(schedule: &Schedule, old_program: Option<&str>) -> Run {
             scope.spawn(|| monitor(stage.at(0)));
         }
         scope.spawn(|| writers::operate(stage));
+        if schedule.old_member.is_none() {
+            scope.spawn(|| writers::maintain(stage));
+        }
         scope.spawn(|| {
             while stage.wait(1_000) {
                 while anchor.accept().is_ok() {}

@@ -38,10 +38,11 @@ fn reach(timeline: &Timeline<'_>, taken: Span) -> Span {
     Span::new(timeline.stored_until(taken.from, STORED_MS), taken.to)
 }
 
-fn may_show(case: &Case<'_>, moment: Span, shown: Option<Shown>) -> bool {
+fn may_show(case: &Case<'_>, moment: Span, shown: Option<Shown>, maintenances: &[bool]) -> bool {
     case.existence(0, moment).contains(&shown.is_some())
         && shown.is_none_or(|shown| {
-            case.versions(0, moment).contains(&shown.version) && case.settings(0, moment).contains(&shown.setting)
+            case.versions(0, moment).contains(&shown.version)
+                && case.shown_settings(0, moment, maintenances).contains(&shown.setting)
         })
 }
 
@@ -62,12 +63,17 @@ fn is_whole(cases: &[Case<'_>], rehearsal: &Rehearsal, state: &[Option<Shown>], 
         let is_ephemeral = case.subject.kind.is_ephemeral();
         // The node of the rehearsal probes ports and counts timeouts too.
         let may_have_gone = case.is_probed() || case.timeouts_ms().is_some_and(|(_, timeout_ms)| run_ms >= timeout_ms);
+        // A merge adds the maintenances of the backup, and ends none.
+        let added = backup.map_or(vec![false], |backup| case.maintenances(0, backup));
+        let own = case.maintenances(0, copy);
+        let maintenances: Vec<_> = own.iter().flat_map(|own| added.iter().map(move |added| own | added)).collect();
+        let may_show = |moment, shown| may_show(case, moment, shown, &maintenances);
         match backup.filter(|_| !(is_ephemeral && is_old)) {
             _ if shown.is_none() && may_have_gone => true,
-            None => may_show(case, copy, shown),
-            Some(backup) if is_ephemeral => may_show(case, backup, shown) || may_show(case, copy, shown),
-            Some(backup) if shown.is_some() && may_show(case, backup, shown) => true,
-            Some(backup) => may_show(case, backup, None) && may_show(case, copy, shown),
+            None => may_show(copy, shown),
+            Some(backup) if is_ephemeral => may_show(backup, shown) || may_show(copy, shown),
+            Some(backup) if shown.is_some() && may_show(backup, shown) => true,
+            Some(backup) => may_show(backup, None) && may_show(copy, shown),
         }
     };
     let mut closest = Vec::from_iter(0..cases.len());

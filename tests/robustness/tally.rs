@@ -11,6 +11,7 @@ pub(crate) struct Tally {
     pub(crate) failed: Vec<u64>,
     pub(crate) starved: Vec<u64>,
     pub(crate) changes: usize,
+    pub(crate) maintenances: usize,
     pub(crate) compactions: usize,
     pub(crate) refusals_on_full_disk: usize,
     /// The numbers of rehearsals with a whole state, and with reported damage. Only a single node has any.
@@ -25,6 +26,7 @@ impl Tally {
     /// Counts the history of a seed, and the output of its nodes.
     pub(crate) fn count(&mut self, history: &History, log: &str) {
         let acts = history.subjects.iter().flat_map(|subject| &subject.events).map(|event| &event.act);
+        self.maintenances += acts.clone().filter(|act| **act == Act::Maintain(true, Answer::Done)).count();
         for answer in acts.filter(|act| !matches!(act, Act::Beat(_))).filter_map(Act::answer) {
             self.changes += usize::from(*answer == Answer::Done);
             self.refusals_on_full_disk += usize::from(matches!(answer, Answer::Refused(why) if why.contains("space")));
@@ -45,7 +47,8 @@ impl Tally {
         let (whole, damaged) = self.rehearsals.unwrap_or((1, 1));
         let [isolations, closed_ports] = [self.isolations, self.closed_ports].map(|count| count.unwrap_or(1));
         let lacks_any =
-            [self.compactions, self.refusals_on_full_disk, whole, damaged, isolations, closed_ports].contains(&0);
+            [self.maintenances, self.compactions, self.refusals_on_full_disk, whole, damaged, isolations, closed_ports]
+                .contains(&0);
         if !self.failed.is_empty() {
             Some("some seeds have failed")
         } else if seeds > 1 && self.starved.len() * 2 > seeds {

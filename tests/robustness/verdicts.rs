@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use crate::history::Act::{
-    Beat, Died, Launched, Put, Reachable, Read, Reloaded, Remove, Takeover, Unheard, Unlinked, Update, Vanished,
+    Beat, Died, Launched, Maintain, Put, Reachable, Read, Reloaded, Remove, Takeover, Unheard, Unlinked, Update,
+    Vanished,
 };
 use crate::history::Answer::{Done, Lost, NotFound, Refused};
 use crate::history::Durability::{Interval, Synced, Written};
@@ -97,6 +98,11 @@ fn each_rule_is_broken_unless_an_exception_applies() {
         (Some(Heals), PROBED, &[], &[(2, DRAIN), (5, Beat(Done)), (6, Died), (12, Launched), (13, Put(1, Done)), (14, MISSING)]),
         (None, PROBED, &[], &[(2, DRAIN), (5, Beat(Done)), (6, Died), (7, Launched), (13, Put(1, Done)), (14, MISSING)]),
         (None, UNPROBED, &[], &[(2, DRAIN), (3, Died), (4, Put(1, Done)), (5, THERE)]),
+        (Some(Kept), PROBED, &[], &[(2, Maintain(true, Done)), (3, Died), (4, Put(1, Done)), (5, THERE)]),
+        (Some(Kept), BEATING, &[(3, KILL), (4, Start)], &[(2, Maintain(true, Done)), (5, Put(1, Done)), (6, THERE)]),
+        (None, BEATING, &[], &[(2, Maintain(true, Done)), (5, Put(1, Done)), (6, MISSING)]),
+        (Some(Heals), BEATING, &[], &[(2, Maintain(true, Done)), (3, Maintain(false, Done)), (5, Beat(Done)), (6, MISSING)]),
+        (Some(Kept), PROBED, &[], &[(2, DRAIN), (3, Maintain(true, Done)), (4, Maintain(false, Done)), (5, THERE)]),
         (Some(Kept), Configuration, &[], &[(4, Remove(NotFound))]),
         (Some(Kept), Configuration, &[], &[(4, Read(LIST, Some(read_text("1 with other words"))))]),
         (None, Configuration, &[], &[(4, Read(LIST, Some(read_text(&text_of(1)))))]),
@@ -291,11 +297,19 @@ fn a_list_has_each_host_once_and_no_unknown_one() {
 
 #[test]
 fn a_batch_fails_if_it_has_proved_too_little() {
-    let full = || Tally { passed: 10, changes: 1, compactions: 1, refusals_on_full_disk: 1, ..Tally::default() };
+    let full = || Tally {
+        passed: 10,
+        changes: 1,
+        maintenances: 1,
+        compactions: 1,
+        refusals_on_full_disk: 1,
+        ..Tally::default()
+    };
     assert_eq!(full().fault(), None);
     assert_eq!(Tally { passed: 1, compactions: 0, ..full() }.fault(), None);
     for weak in [
         Tally { changes: 0, ..full() },
+        Tally { maintenances: 0, ..full() },
         Tally { compactions: 0, ..full() },
         Tally { refusals_on_full_disk: 0, ..full() },
         Tally { rehearsals: Some((0, 9)), ..full() },

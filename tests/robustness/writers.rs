@@ -23,6 +23,7 @@ pub(crate) const REMOTE_PERIOD_MS: u64 = 800;
 const PYTHON_TIMER_MS: u64 = 25_000;
 /// A process that reloads has its port closed for this many ms.
 const RELOAD_MS: u64 = 1_500;
+const MAX_MAINTENANCES: usize = 4;
 
 /// What a client is doing until its next decision.
 #[derive(Clone, Copy, PartialEq)]
@@ -427,11 +428,43 @@ impl<'s> Owner<'s> {
     }
 }
 
+fn all_instances(stage: &Stage<'_>) -> Vec<usize> {
+    stage.schedule.namespaces().iter().flat_map(|one| stage.at(0).within(one).instances()).collect()
+}
+
+/// Begins and ends maintenances through any member, until the calm begins.
+pub(crate) fn maintain(stage: &Stage<'_>) {
+    let mut rng = Rng::with_seed(stage.schedule.seed.rotate_left(32));
+    let instances = all_instances(stage);
+    let mut begun = Vec::new();
+    while stage.wait(rng.u64(..stage.schedule.pace_ms)) && !stage.is_calm() {
+        // A maintenance hides other faults from callers, so only a few exist at once.
+        let begins = rng.usize(..MAX_MAINTENANCES) >= begun.len();
+        let subject = if begins { pick(&mut rng, &instances) } else { begun.swap_remove(rng.usize(..begun.len())) };
+        let seat = stage.seat_of(subject, rng.usize(..stage.schedule.nodes));
+        let (from, method) = (stage.now_ms(), if begins { "POST" } else { "DELETE" });
+        let reply = Http::of_operator(seat, PATIENCE).call(method, "/maintenances", &naming(stage, subject, SERVICE));
+        let may_last = match answer_of(reply) {
+            Some(answer) => {
+                let may_last = if begins { answer != Answer::NotFound } else { answer != Answer::Done };
+                seat.record(subject, from, Act::Maintain(begins, answer));
+                may_last
+            }
+            None => {
+                seat.complain(from, Complaint::Unreachable);
+                !begins
+            }
+        };
+        if may_last && !begun.contains(&subject) {
+            begun.push(subject);
+        }
+    }
+}
+
 /// Drains and updates instances, and gives their addresses to other services, until the calm begins.
 pub(crate) fn operate(stage: &Stage<'_>) {
     let mut rng = Rng::with_seed(!stage.schedule.seed);
-    let instances: Vec<_> =
-        stage.schedule.namespaces().iter().flat_map(|one| stage.at(0).within(one).instances()).collect();
+    let instances = all_instances(stage);
     for weight in 2.. {
         if !stage.wait(rng.u64(..stage.schedule.pace_ms / 2)) || stage.is_calm() {
             return;

@@ -252,6 +252,22 @@ def vary(node):
     return [target("cs/configs", **key, **more) for more in ({}, {"tag": "blue"}, {"show": "all"})]
 
 
+def maintain(node):
+    """Leaves maintenances of a host, of a port, and without an instance. Returns the requests that show them."""
+    call = instance_calls(node, "maintained", PERSISTENT)
+    for host, port in ((1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (4, 1)):
+        call("POST", "ns/instance", ip=f"127.0.0.{host}", port=port)
+    call("POST", "maintenances", reason=ODD_TEXT)
+    call("POST", "maintenances", ip="127.0.0.2")
+    call("DELETE", "maintenances", ip="127.0.0.2", port=1)
+    call("POST", "maintenances", ip="127.0.0.3", port=1)
+    call("DELETE", "ns/instance", ip="127.0.0.3", port=1)
+    call("POST", "maintenances", ip="127.0.0.4", keepLast=True)
+    call("DELETE", "maintenances", ip="127.0.0.4")
+    that(len(node.get("maintenances")) == 3, "the maintenances are not as planned")
+    return [target("maintenances"), target("ns/instance/list", namespaceId="maintained", serviceName=PERSISTENT)]
+
+
 def change_switches(node):
     switches = {**node.get("ns/operator/switches"), "adWeightMap": {"a": 3}, "healthCheckWhiteList": ["b"]}
     for entry, value in {"batch": switches, **SWITCHES}.items():

@@ -130,6 +130,7 @@ def fill(release, program, nodes, stack):
     for namespace in NAMESPACES:
         content.change_configurations(first, namespace)
     of_level_5 = [content.exceed_quota(first), content.amend(first), content.roll_back(first), *content.vary(first)]
+    of_level_6 = content.maintain(first) if release.level >= 6 else []
     time.sleep(SETTLE_S)
     expected = {"token": first.token, "logins": content.logins(), "steps": steps, "outsiders": outsiders.log_in(first)}
     side_files.wait_for_ages(first)
@@ -137,7 +138,8 @@ def fill(release, program, nodes, stack):
     expected["journal"] = side_files.entries(first)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
-    answers = record(first, [*content.questions(), *of_level_5, *content.questions_about_configurations(first)])
+    answers = record(first, [*content.questions(), *of_level_5, *of_level_6])
+    answers.update(record(first, content.questions_about_configurations(first)))
     answers.update(record(first, [content.write_last(first)]))
     return {**expected, "answers": answers, "subscribers": subscribers}
 
@@ -263,6 +265,8 @@ def main():
     with outsiders.directory() as properties:
         for name in ("stopped", "killed", "cluster"):
             make(release, program, name, properties)
+    if arguments.unreleased:
+        return
     make_dismissed(release, program)
     for end in ("stopped", "killed"):
         make_troubles(release, program, end)

@@ -1,7 +1,9 @@
 //! Chooses the changes that may have caused an incident.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::board::Board;
@@ -9,13 +11,15 @@ use super::state::State;
 use crate::model::ServiceKey;
 use crate::model::address::ip_of;
 use crate::model::configuration::Key;
-use crate::model::journal::{Action, Entry, Kind, Subject, Suspect, Why};
+use crate::model::journal::{Action, Entry, Kind, Subject, Suspect, Why, maintenance_detail};
+use crate::model::maintenance::{Maintenance, MaintenanceKey};
 use crate::push::audience::Deaths;
 use crate::push::listeners::Listeners;
+use crate::registry::Maintenances;
 
 /// A change is a suspect for this many ms.
 pub(super) const SPAN_MS: u64 = 600_000;
-/// An incident names at most this many suspects.
+/// An incident names at most this many maintenances, and as many other suspects.
 const MAX_SUSPECTS: usize = 3;
 /// Falls that are this many ms before the latest one have no suspects.
 const RELATED_MS: u64 = 3_600_000;
@@ -53,16 +57,44 @@ pub(super) fn failures_ms(state: &State) -> Vec<u64> {
 }
 
 /// Gives the incidents that begin among the `entries` their suspects.
-pub(super) fn name(board: &mut Board, entries: &mut [Entry], listened: &Listened, changes: &[Entry]) {
+pub(super) fn name(
+    board: &mut Board,
+    entries: &mut [Entry],
+    listened: &Listened,
+    changes: &[Entry],
+    maintenances: &Maintenances,
+) {
     for entry in entries.iter_mut().filter(|entry| entry.action == Action::Began) {
         let Some(key) = entry.subject.service() else { continue };
         let Some(state) = board.states.get_mut(&key) else { continue };
         let keys = listened.get(&key).cloned().unwrap_or_default();
-        entry.hints.suspects = among(changes, &key, &keys, &failures_ms(state));
+        let failures_ms = failures_ms(state);
+        let lasting = lasting(maintenances, &key, failures_ms.iter().copied().min().unwrap_or(entry.time_ms));
+        let mut recent = among(changes, &key, &keys, &failures_ms);
+        recent.retain(|one| lasting.is_empty() || !one.change.is_about_maintenance());
+        entry.hints.suspects = lasting.into_iter().chain(recent).collect();
         let of_outage = state.watch.as_mut().filter(|_| entry.subject.kind == Kind::Outage);
         of_outage.map_or(&mut state.suspects, |watch| &mut watch.suspects).clone_from(&entry.hints.suspects);
         board.changed.insert(key);
     }
+}
+
+/// Returns the maintenances of a service that has failed at `failure_ms`. They are suspects whatever their age.
+fn lasting(maintenances: &Maintenances, service: &ServiceKey, failure_ms: u64) -> Vec<Suspect> {
+    let mut all = maintenances.of(service);
+    all.sort_by_key(|(_, one)| Reverse(one.by.time_us));
+    let suspect = |(key, one): (MaintenanceKey, Arc<Maintenance>)| {
+        let change = Entry {
+            instance: Some(key.endpoint.to_string()),
+            detail: maintenance_detail(&one.reason),
+            cause: Some(Why::Request),
+            user: one.by.user.as_deref().map(str::to_owned),
+            address: Some(one.by.address.to_string()),
+            ..Entry::new(one.by.time_ms(), Subject::of_service(Kind::Instance, service), Action::Drained)
+        };
+        Suspect { before_ms: failure_ms.saturating_sub(change.time_ms), change }
+    };
+    all.into_iter().take(MAX_SUSPECTS).map(suspect).collect()
 }
 
 /// Returns the suspects for the failures of `service`, whose instances have `listened` to these keys.

@@ -226,8 +226,14 @@ pub(crate) fn audience(app: &App, replies: Replies) -> Audience {
         let is_current = visible.map_or(one.md5.is_empty(), |found| found.content.text.md5.is(&one.md5));
         Listener { key: one.key.to_string(), address: one.address.to_string(), app: one.app, is_current }
     });
+    let awaited = survey.awaited_listeners.iter().map(|(key, address)| match address {
+        Some(address) => format!("{address} has not listened to {key} again since its node started"),
+        None => "a node has just started, and listeners may be missing".to_owned(),
+    });
+    let awaited: BTreeSet<_> = awaited.collect();
     Audience {
         listeners: listeners.collect(),
+        awaited: awaited.into_iter().collect(),
         missing_members: survey.gaps.iter().map(|(member, _)| member.to_string()).collect(),
     }
 }

@@ -11,7 +11,7 @@ use super::{check_serving, require, unknown};
 use crate::api::current::{self, Standing};
 use crate::api::kit::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, former};
 use crate::auth::access::Action;
 use crate::error::{Error, Result, one_line};
 use crate::model::Metadata;
@@ -43,6 +43,7 @@ pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, cached
     cached.iter().try_for_each(|(watch, _)| require(app, admitted, Action::Read, &watch.key))?;
     check_serving(app, admitted)?;
     listener.add(cached)?;
+    app.former.arrival.notify_one();
     outdated(app, listener, admitted.standing(), cached.iter())
 }
 
@@ -165,6 +166,12 @@ pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpA
             is_current: is_current(app, identity, key, md5),
         })
     })
+}
+
+/// Returns the listeners of a key that this node had before its start and misses, beside those that are `present`.
+pub(in crate::api) fn awaited(app: &App, key: &Key, present: &[Listening]) -> Vec<(Key, Option<IpAddr>)> {
+    let missing = app.former.missing(former::of_configuration(key), present.iter().map(|one| one.address));
+    missing.into_iter().map(|address| (key.clone(), address)).collect()
 }
 
 /// Whether the text with this `md5` is the one that a listener would read now.

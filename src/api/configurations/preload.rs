@@ -40,7 +40,12 @@ pub(crate) fn has_data(app: &App) -> bool {
         Row::Setting(SettingKey::User(user), _) => **user != *ADMIN_USER,
         Row::Setting(SettingKey::Role { role, user }, _) => (&**role, &**user) != (ADMIN_ROLE, ADMIN_USER),
         Row::Configuration(key, _) => !matches!(key, RecordKey::Piece(..)),
-        Row::Setting(..) | Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Subscription(..) => true,
+        Row::Setting(..)
+        | Row::Instance(..)
+        | Row::Service(..)
+        | Row::Cluster(..)
+        | Row::Subscription(..)
+        | Row::Maintenance(..) => true,
     };
     !app.has_group() && app.registry.instance_count() > 0 || app.registry.agreed_rows().iter().any(is_given)
 }

@@ -67,8 +67,24 @@ pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     page.gauge("nacre_services_without_metrics", "Services beyond nacre.metrics.max-services.")
         .count(&[], left_out as u64);
     page.gauge("nacre_outages", "Services that have an outage.").count(&[], outages);
+    show_maintenances(app, may_read, &mut page);
     show_journal(app, &mut page);
     page.text()
+}
+
+/// If there are more maintenances than `nacre.metrics.max-services`, the oldest ones are named.
+fn show_maintenances(app: &App, may_read: impl Fn(&ServiceKey) -> bool, page: &mut Page) {
+    let mut all = app.registry.maintenances().all();
+    page.gauge("nacre_maintenances", "Maintenances, each of one service at one address.").count(&[], all.len() as u64);
+    all.retain(|(key, _)| may_read(&key.service));
+    all.sort_by_key(|(_, one)| one.by.time_us);
+    let mut family = page.gauge("nacre_maintenance_start_time_seconds", "When a maintenance began, as Unix time.");
+    for (key, one) in all.iter().take(app.journal_settings.metric_services) {
+        let Subject { namespace, group, name, .. } = Subject::of_service(Kind::Service, &key.service);
+        let address = key.endpoint.to_string();
+        let labels = [("namespace_id", &*namespace), ("group", &group), ("service_name", &name), ("address", &address)];
+        family.count(&labels, one.by.time_ms() / 1_000);
+    }
 }
 
 fn show_journal(app: &App, page: &mut Page) {

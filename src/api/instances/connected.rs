@@ -37,9 +37,9 @@ use crate::registry::check_cluster_name;
 /// A registration waits at most this long for the ports of all its new instances together.
 const FIRST_CONNECT_WAIT: Duration = Duration::from_millis(100);
 /// A later attempt waits this long for a port.
-const CONNECT_WAIT: Duration = Duration::from_secs(1);
+pub(in crate::api) const CONNECT_WAIT: Duration = Duration::from_secs(1);
 /// How many ports of orphans this node tries at the same time. Held instances have as many attempts of their own.
-const MAX_ATTEMPTS: usize = 64;
+pub(in crate::api) const MAX_ATTEMPTS: usize = 64;
 /// The largest number of instances in one question to the other members. The others come again or expire.
 const MAX_ASKED: usize = 2_000;
 
@@ -135,6 +135,11 @@ impl Connected {
     /// Returns the instances that a connection holds.
     pub(crate) fn of(&self, connection: u64) -> Vec<InstanceKey> {
         self.keeper.lock().of(connection)
+    }
+
+    /// Returns the connections that hold an instance, and whether its port may be tried for each.
+    pub(crate) fn holders(&self, key: &InstanceKey) -> Vec<(u64, bool)> {
+        self.keeper.lock().holders(key)
     }
 
     /// Registers the instances of `requests`, and removes all others that the connection had registered for `service`.
@@ -256,22 +261,7 @@ impl Connected {
         let Some(address) = keeper::address(key).filter(|address| origin.may_probe(address.ip())) else {
             return false;
         };
-        Instant::now() < deadline && Box::pin(self.try_port(address, deadline)).await == Port::Open
-    }
-
-    /// Connects to a port, if the operator allows its address.
-    async fn try_port(&self, address: SocketAddr, deadline: Instant) -> Port {
-        let allowed = &self.app.allowed_networks;
-        if !allowed.is_empty() && !is_within(allowed, address.ip()) {
-            return Port::Unknown;
-        }
-        let Ok(tried) = timeout_at(deadline, TcpStream::connect(address)).await else { return Port::Silent };
-        match tried.map_err(|error| error.kind()) {
-            Ok(_) => Port::Open,
-            Err(ErrorKind::ConnectionRefused) => Port::Refused,
-            Err(ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable) => Port::Silent,
-            Err(_) => Port::Unknown,
-        }
+        Instant::now() < deadline && Box::pin(try_port(&self.app, address, deadline)).await == Port::Open
     }
 
     /// Does what is due, and must be called several times a second. `heard_ms` returns the time of the latest message on
@@ -321,7 +311,7 @@ impl Connected {
     async fn probe(self: Arc<Self>, probe: Probe) {
         let attempts = if probe.orphan.is_some() { &self.attempts.0 } else { &self.attempts.1 };
         let _attempt = attempts.acquire().await;
-        let port = self.try_port(probe.address, Instant::now() + CONNECT_WAIT).await;
+        let port = try_port(&self.app, probe.address, Instant::now() + CONNECT_WAIT).await;
         if port == Port::Refused && probe.orphan.is_some() {
             let interfaces = self.app.interfaces.addresses();
             self.keeper.lock().set_interfaces(interfaces);
@@ -349,5 +339,20 @@ impl Connected {
             Some(cluster) if !keys.is_empty() => Box::pin(cluster.held_elsewhere(keys, inquiry)).await,
             Some(_) | None => Holders::default(),
         }
+    }
+}
+
+/// Connects to a port, if the operator allows its address.
+pub(in crate::api) async fn try_port(app: &App, address: SocketAddr, deadline: Instant) -> Port {
+    let allowed = &app.allowed_networks;
+    if !allowed.is_empty() && !is_within(allowed, address.ip()) {
+        return Port::Unknown;
+    }
+    let Ok(tried) = timeout_at(deadline, TcpStream::connect(address)).await else { return Port::Silent };
+    match tried.map_err(|error| error.kind()) {
+        Ok(_) => Port::Open,
+        Err(ErrorKind::ConnectionRefused) => Port::Refused,
+        Err(ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable) => Port::Silent,
+        Err(_) => Port::Unknown,
     }
 }

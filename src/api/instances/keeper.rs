@@ -263,6 +263,13 @@ impl Keeper {
         held.into_iter().flatten().map(|(_, key)| key.clone()).collect()
     }
 
+    /// Returns the connections that hold an instance, and whether its port may be tried for each.
+    pub(super) fn holders(&self, key: &InstanceKey) -> Vec<(u64, bool)> {
+        let may_probe = |open: &Connection| address(key).is_some_and(|address| open.origin.may_probe(address.ip()));
+        let holds = self.holds.get(key).into_iter().flatten();
+        holds.map(|hold| (hold.connection, self.connections.get(&hold.connection).is_some_and(may_probe))).collect()
+    }
+
     /// Whether an open connection holds the instance.
     pub fn holds(&self, key: &InstanceKey) -> bool {
         self.holds.contains_key(key)
@@ -482,7 +489,7 @@ pub fn is_known_reachable(registry: &Registry, key: &InstanceKey) -> Option<bool
 }
 
 /// Returns the address of an instance, or `None` if it has a host name or no valid port.
-pub(super) fn address(key: &InstanceKey) -> Option<SocketAddr> {
+pub(in crate::api) fn address(key: &InstanceKey) -> Option<SocketAddr> {
     let port = u16::try_from(key.port).ok().filter(|port| *port > 0)?;
     Some(SocketAddr::new(ip_of(&key.ip)?, port))
 }

@@ -131,6 +131,15 @@ impl Request {
         Ok(commands)
     }
 
+    /// Whether an update names `enabled=true` and no other field. Only that ends a maintenance, because libraries send the
+    /// flag with every weight.
+    pub(super) fn only_enables(&self) -> bool {
+        let Patch { metadata, app, weight, healthy, enabled } = &self.named;
+        // A library adds the name of its own application to every request.
+        let names_app = app.is_some() && !self.is_of_library;
+        *enabled == Some(true) && metadata.is_none() && weight.is_none() && healthy.is_none() && !names_app
+    }
+
     /// Whether an update finds an instance.
     pub(super) fn finds_any(&self, registry: &Registry, verb: Verb) -> Result<bool> {
         let (key, _) = self.find(registry, way(self.dialect, verb))?;

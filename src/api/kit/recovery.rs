@@ -86,6 +86,12 @@ fn find(app: &App, subject: &Subject) -> Option<Arc<Instance>> {
     app.registry.find(&subject.instance_key()?)?.for_clients()
 }
 
+/// Like [`find`], but without a maintenance on top, because that doesn't count against the client.
+fn find_stored(app: &App, subject: &Subject) -> Option<Arc<Instance>> {
+    let slot = app.registry.find(&subject.instance_key()?)?;
+    slot.for_clients().map(|_| slot.instance())
+}
+
 /// Whether clients get the instance that `subject` stands for, and it passes `test`. Any other subject passes.
 fn is_listed(app: &App, subject: &Subject, test: fn(&Instance) -> bool) -> bool {
     subject.instance_key().is_none() || find(app, subject).is_some_and(|instance| test(&instance))
@@ -100,7 +106,7 @@ fn is_usable(instance: &Instance) -> bool {
 pub(in crate::api) fn note_registration(app: &App, key: InstanceKey) {
     if let Some(roll) = app.roll.get()
         && let subject = Subject::instance(&key)
-        && let Some(instance) = find(app, &subject).filter(|_| key.ephemeral)
+        && let Some(instance) = find_stored(app, &subject).filter(|_| key.ephemeral)
     {
         match tie::lack(&Registered::of(&instance)) {
             Some(lack) => roll.lacks.lock().insert(subject, lack),
@@ -226,7 +232,7 @@ fn ties_with_unhealthy(app: &App) -> Vec<Tie> {
 fn note_usability(app: &App, tie: &mut Tie) {
     let Some(instance) = find(app, &tie.subject) else { return };
     tie.is_usable = is_usable(&instance);
-    if let Some(Parts { first, further, .. }) = Parts::of(&instance) {
+    if let Some(Parts { first, further, .. }) = find_stored(app, &tie.subject).as_deref().and_then(Parts::of) {
         let has_usable_entry = further.iter().any(|entry| tie::lack(entry).is_none());
         tie.lack = if has_usable_entry { None } else { tie::lack(&first) };
     }

@@ -65,6 +65,7 @@ fn is_event(change: &Change) -> bool {
             })
         }
         Change::ServiceCreated { .. } | Change::Settings { .. } | Change::ServiceRemoved { .. } => true,
+        Change::Maintenance { .. } => true,
     }
 }
 

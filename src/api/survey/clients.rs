@@ -25,6 +25,10 @@ pub(crate) trait Connections: Send + Sync {
     /// Asks the client of a connection to reconnect.
     fn refer(&self, connection: u64, to: Option<&Destination>);
 
+    /// Says for each instance what the connections that hold it show. Those that have been silent since `since_ms` are
+    /// asked for a sign of life.
+    fn holders(&self, keys: &[InstanceKey], since_ms: u64) -> Vec<Holder>;
+
     /// Returns the ties of all connections.
     fn ties(&self) -> Vec<Tie>;
 
@@ -33,6 +37,15 @@ pub(crate) trait Connections: Send + Sync {
 
     /// Asks the unheard clients for a sign of life.
     fn question_unheard(&self);
+}
+
+/// What the open connections that have registered an instance show. Without any, both fields are false.
+#[derive(Default)]
+pub(crate) struct Holder {
+    /// Whether one of them has sent a message since the time in question.
+    pub(crate) is_heard: bool,
+    /// Whether the instance is on the machine of one of them, so that its port may be probed.
+    pub(crate) is_on_its_machine: bool,
 }
 
 /// A connected client at one moment.

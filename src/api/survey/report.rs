@@ -13,9 +13,11 @@ use crate::api::App;
 use crate::api::balance::Load;
 use crate::api::clients::Wanted;
 use crate::api::configurations::listen::{self, Listening};
+use crate::api::maintenances::{returns, spread};
 use crate::model::check::FailedCheck;
 use crate::model::client::{Client, ClientId};
 use crate::model::configuration::Key;
+use crate::model::maintenance::Endpoint;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::wire::push::Subscriber;
 
@@ -46,6 +48,10 @@ pub(crate) enum Question {
     Load,
     /// What the clients of each machine use.
     Machines(Machines),
+    /// Whether the subscribers of these services know that the address is offline.
+    Withdrawal(Vec<ServiceKey>, Endpoint),
+    /// Whether these instances have given a sign of life within this many ms.
+    Returns(Vec<InstanceKey>, u64),
 }
 
 /// The answer of one member. The fields that the question is not about are empty.
@@ -70,6 +76,12 @@ pub(crate) struct Report {
     pub(super) load: Option<Load>,
     #[serde(default)]
     pub(super) machines: machines::Answer,
+    #[serde(default)]
+    pub(super) awaited_listeners: Vec<(Key, Option<IpAddr>)>,
+    #[serde(default)]
+    pub(super) withdrawals: Vec<spread::Progress>,
+    #[serde(default)]
+    pub(super) returns: Vec<returns::Sighting>,
 }
 
 impl Question {
@@ -94,8 +106,16 @@ impl Question {
             Self::Deliveries(tokens) => report.deliveries = app.alarms.notifications.progress(tokens),
             Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
             Self::ListenersOfAll(keys) => {
-                report.listeners = keys.iter().flat_map(|key| listen::describe(app, Some(key), None)).collect();
+                for key in keys {
+                    let mut present = listen::describe(app, Some(key), None);
+                    report.awaited_listeners.extend(listen::awaited(app, key, &present));
+                    report.listeners.append(&mut present);
+                }
             }
+            Self::Withdrawal(services, endpoint) => {
+                report.withdrawals = services.iter().map(|key| spread::Progress::of(app, key, endpoint)).collect();
+            }
+            Self::Returns(keys, waited_ms) => report.returns = returns::sightings(app, keys, *waited_ms),
             Self::ListenersAt(address) => report.listeners = listen::describe(app, None, Some(*address)),
             Self::Instance(key) if key.ephemeral => report.clients = clients::holding(app, key),
             Self::Instance(key) => report.failed_check = failed_check(app, key),

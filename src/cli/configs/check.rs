@@ -20,5 +20,5 @@ pub(super) fn run(mut source: Source, screen: &mut Screen) -> Result<Verdict> {
     screen.line(&format!("Checked: {}. Mistakes: {}.", source.texts.len(), findings.len()));
     let listed: Vec<_> = findings.iter().map(|(place, why)| json!({ "place": place, "message": why })).collect();
     screen.json(&json!({ "checked": source.texts.len(), "findings": listed, "remarks": source.remarks }));
-    Ok(super::verdict_of(findings.is_empty()))
+    Ok(Verdict::of(findings.is_empty()))
 }

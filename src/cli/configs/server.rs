@@ -166,25 +166,19 @@ impl Server {
             _ if is_too_old(&reply) => Error::Refused(format!(
                 "{place} is too old for this source: .gitignore, `ignore` and `check: false` need nacre 0.3 or later"
             )),
-            400 => Error::Input(reason(&reply)),
+            400 => Error::Input(reply.reason()),
             401 | 403 if self.client.user().is_none() => {
                 Error::Denied(format!("{place} asks for a login ({reply}); use {}", self.user_flag))
             }
-            401 | 403 => Error::Denied(reason(&reply)),
+            401 | 403 => Error::Denied(reply.reason()),
             413 => self.too_large(),
             _ => Error::Unavailable(format!(
                 "{place} has answered with status {}: {:.300}",
                 reply.status(),
-                reason(&reply)
+                reply.reason()
             )),
         })
     }
-}
-
-/// Returns the server's explanation without the frame that Nacos puts around it.
-fn reason(reply: &Reply) -> String {
-    let text = reply.explanation();
-    text.strip_prefix("caused: ").and_then(|inner| inner.strip_suffix(';')).unwrap_or(&text).to_owned()
 }
 
 fn lacks_route(reply: &Reply) -> bool {
@@ -192,5 +186,5 @@ fn lacks_route(reply: &Reply) -> bool {
 }
 
 fn is_too_old(reply: &Reply) -> bool {
-    reply.status() == 400 && reason(reply).starts_with(WRONG_JSON)
+    reply.status() == 400 && reply.reason().starts_with(WRONG_JSON)
 }

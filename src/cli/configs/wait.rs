@@ -54,7 +54,8 @@ fn counts(listeners: impl Iterator<Item = Listener>) -> BTreeMap<Place, usize> {
     counts
 }
 
-fn judge(expected: &BTreeMap<Place, usize>, Audience { listeners, missing_members }: Audience) -> (usize, Vec<String>) {
+fn judge(expected: &BTreeMap<Place, usize>, audience: Audience) -> (usize, Vec<String>) {
+    let Audience { listeners, awaited, missing_members } = audience;
     let (current, outdated): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|one| one.is_current);
     let (count, current, outdated) = (current.len(), counts(current.into_iter()), counts(outdated.into_iter()));
     let is_gone =
@@ -69,6 +70,7 @@ fn judge(expected: &BTreeMap<Place, usize>, Audience { listeners, missing_member
             .filter(is_gone)
             .map(|(place, _)| format!("{} has stopped listening to {}", name(place), place.0)),
     );
+    behind.extend(awaited);
     behind.extend(missing_members.iter().map(|member| format!("the member {member} doesn't name its listeners")));
     (count, behind)
 }

@@ -87,7 +87,7 @@ fn describe(row: &Row) -> Option<(String, Value)> {
         Row::Configuration(RecordKey::Variant(key, name), Some(record)) => {
             (format!("{key} ({name})"), json!(record.content()))
         }
-        Row::Configuration(..) | Row::Subscription(..) => return None,
+        Row::Configuration(..) | Row::Subscription(..) | Row::Maintenance(..) => return None,
     })
 }
 

@@ -83,7 +83,11 @@ impl Harvest {
             RowKey::Instance(instance) => Some(&*instance.service.namespace),
             RowKey::Service(service) => Some(&*service.namespace),
             RowKey::Configuration(RecordKey::Current(key)) => Some(key.namespace()),
-            RowKey::Cluster(_) | RowKey::Setting(_) | RowKey::Subscription(_) | RowKey::Configuration(_) => None,
+            RowKey::Cluster(_)
+            | RowKey::Setting(_)
+            | RowKey::Subscription(_)
+            | RowKey::Configuration(_)
+            | RowKey::Maintenance(_) => None,
         });
         ids.map(str::to_owned).collect()
     }

@@ -26,6 +26,7 @@ fn difference(registry: &Registry, row: &Row) -> Option<Row> {
     let differs = match row {
         Row::Setting(key, setting) => registry.settings().get(key) != *setting,
         Row::Configuration(key, record) => registry.configurations().get(key) != *record,
+        Row::Maintenance(key, maintenance) => registry.maintenances().get(key) != *maintenance,
         Row::Service(key, settings) => {
             let before = registry.find_service(key).filter(|service| service.is_stored());
             before.map(|service| service.settings()) != *settings

@@ -6,6 +6,7 @@ use crate::model::configuration::{
 };
 use crate::model::fixtures::{namespace_row, role_row, setting_row, user_row};
 use crate::model::kind::RowKind;
+use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceKey};
 use crate::model::restart::MAX_DOWNTIME_MS;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
@@ -57,6 +58,10 @@ fn example(kind: RowKind) -> Row {
             let subscriber = Arc::new(SubscriberKey { listed: to, to, clusters: "".into(), agent: "a".into() });
             let value = Subscription { source: to.ip(), app: "shop".into(), grouped_names: true };
             Row::Subscription(SubscriptionKey { service: service(), subscriber }, Some(Arc::new(value)))
+        }
+        RowKind::Maintenances => {
+            let key = MaintenanceKey { service: service(), endpoint: Endpoint::new("10.9.9.9", None) };
+            Row::Maintenance(key, Some(Arc::new(Maintenance { by, reason: "r".into(), ports: vec![80] })))
         }
     }
 }

@@ -206,6 +206,9 @@ const NAMES: Table = &[
 
 /// The tables `OF_…` have the fields that the entry of a change lists, as in `weight: 1 → 2`.
 const OF_INSTANCE: Table = &[
+    ("maintenance", "维护"),
+    ("maintenance: {}", "维护：{}"),
+    ("under maintenance", "维护中"),
     ("metadata.{}", "元数据.{}"),
     ("weight: {}", "权重：{}"),
     ("its client was rejected for lack of a valid login", "客户端没有有效的登录凭据，已被拒绝"),

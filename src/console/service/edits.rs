@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
 use crate::console::form::{Dialog, editable_text, field, field_values, hidden, metadata_field, service_fields};
+use crate::console::online;
 use crate::console::view::View;
 use crate::model::weight::MAX_WEIGHT;
 use crate::model::{ClusterSettings, HealthChecker, Instance, Metadata};
@@ -35,7 +36,7 @@ pub(in crate::console) fn button(view: &View, slot: &Slot, instance: &Instance) 
 }
 
 pub(in crate::console) fn dialogs(view: &View, service: &Arc<Service>) -> Markup {
-    html! { (edit(view, service)) (remove(view, service)) (add(view, service)) }
+    html! { (edit(view, service)) (remove(view, service)) (add(view, service)) (online::dialog(view)) }
 }
 
 /// Draws the hidden form fields that tell the API which instance is meant. When the user opens the dialog for an

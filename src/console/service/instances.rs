@@ -135,7 +135,7 @@ fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Mark
             @if view.may_write() { (toggle.checkbox()) }
             (address_cell(view, service.key(), slot))
             td data-label=(view.words.cluster) { (slot.cluster()) }
-            td.state { (state) (badges(view.words, instance)) " " small title=(check_title) { (sign_of_life) } }
+            td.state { (state) (badges(view.words, &slot.instance())) " " small title=(check_title) { (sign_of_life) } }
             td.num data-label=(view.words.weight) { (instance.weight) }
             td.rest { (metadata_tags(view, &slot.key(service.key()), instance.metadata.as_ref())) }
             td.num.soft data-label=(view.words.changed) { (time_since(view, instance.changed_ms())) }
@@ -162,6 +162,7 @@ pub(in crate::console) fn state_of(
 ) -> (Severity, Markup) {
     let words = view.words;
     let (severity, text) = match (instance.enabled, instance.healthy) {
+        (false, _) if slot.is_under_maintenance() => (Severity::Idle, words.is_under_maintenance),
         (false, _) => (Severity::Idle, words.is_offline),
         (true, true) => (Severity::Good, words.is_healthy),
         (true, false) if api::instances::rejected::of(&view.app, service, slot).is_some() => {

@@ -151,7 +151,7 @@ impl Schedule {
             cluster.instances.retain(|number| {
                 let stays = instances.get(number).is_some_and(|instance| !instance.slot.is_gone());
                 if !stays && let Some(gone) = instances.remove(number) {
-                    cluster.times.set_failure(&gone.slot, None);
+                    cluster.times.set_latest(&gone.slot, None);
                 }
                 stays
             });
@@ -208,13 +208,13 @@ impl Schedule {
         Some(Command::CheckedPort(instance.slot.key(service.key()), is_closed))
     }
 
-    /// Keeps for the console why the check with this number has failed, or that it has not.
-    pub(super) fn explain(&self, number: u64, failure: Option<FailedCheck>) {
+    /// Keeps why the check with this number has failed, or when it has passed.
+    pub(super) fn explain(&self, number: u64, check: Result<u64, FailedCheck>) {
         if let Some(instance) = self.instances.get(&number)
             && let Some(cluster) = self.clusters.get(&instance.cluster)
         {
-            cluster.times.set_failure(&instance.slot, failure);
-            if failure.is_none() {
+            cluster.times.set_latest(&instance.slot, Some(check));
+            if check.is_ok() {
                 instance.slot.note_passed_check();
             }
         }

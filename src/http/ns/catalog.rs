@@ -45,7 +45,7 @@ pub(crate) fn instances(call: &Call<'_>) -> Result<Step> {
     let mut slots = service.slots();
     slots.retain(|slot| **slot.cluster() == *cluster);
     slots.sort_unstable_by(|a, b| (a.is_ephemeral(), a.ip(), a.port()).cmp(&(b.is_ephemeral(), b.ip(), b.port())));
-    let all = with_further_entries(slots.iter().map(|slot| (slot.clone(), slot.instance())).collect());
+    let all = with_further_entries(slots.iter().map(|slot| (slot.clone(), slot.shown())).collect());
     let shown = all.get(cut(page_no.into(), page_size.into(), all.len())?).unwrap_or_default();
     check_hosts(0, &named.name, shown.iter().map(host))?;
     let listed =

@@ -139,7 +139,7 @@ pub(in crate::http) fn patch_in(call: &Call<'_>, dialect: Dialect) -> Result<Ste
 pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
     let (named, slot) = named_instance(call)?;
     let mut body = Vec::new();
-    shape::write_detail(&host(&(slot.clone(), slot.instance())), &named.name, &mut body);
+    shape::write_detail(&host(&(slot.clone(), slot.shown())), &named.name, &mut body);
     Step::json(body)
 }
 

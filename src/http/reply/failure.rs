@@ -52,7 +52,7 @@ impl Failure {
     /// Returns the failure for a refused request. `usual` stands for all reasons that have no code of their own.
     pub(crate) fn of(error: &Error, usual: Failure) -> Self {
         Refusal::of(error).map_or(usual, |refusal| match refusal {
-            Refusal::MissingRight | Refusal::ByKit => usual,
+            Refusal::MissingRight | Refusal::ByKit | Refusal::NoMaintenance | Refusal::LastInstance => usual,
             Refusal::Weight => Failure::Weight,
             Refusal::Conflict | Refusal::OutdatedPlan => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,

@@ -7,7 +7,7 @@ use crate::auth::access::{
 use crate::http::auth::{login::login, permissions, roles, session, users};
 use crate::http::console::{self, namespaces};
 use crate::http::v2::namespace;
-use crate::http::{actuator, backup, discovery, inventory, journal, like_2, v3};
+use crate::http::{actuator, backup, discovery, inventory, journal, like_2, maintenances, v3};
 use crate::wire::configuration::Api;
 
 /// Returns the routes for logins, and for the administration of users, roles and permissions.
@@ -72,6 +72,12 @@ pub(super) fn commands() -> Vec<Route> {
         get("/v1/inventory/instances", inventory::instances, READ_GROUP).agreed_if_possible(),
         get("/v1/inventory/service", inventory::service, READ).agreed_if_possible(),
         get("/v1/inventory/near", inventory::near, LOGGED_IN),
+        // These use cases check the rights to each service that they find.
+        get("/v1/maintenances", maintenances::list, LOGGED_IN).agreed_if_possible(),
+        post("/v1/maintenances", maintenances::begin, LOGGED_IN).agreed_if_possible(),
+        delete("/v1/maintenances", maintenances::end, LOGGED_IN).agreed_if_possible(),
+        get("/v1/maintenances/site", maintenances::site, LOGGED_IN).agreed_if_possible(),
+        post("/v1/maintenances/audience", maintenances::audience, LOGGED_IN).agreed_if_possible(),
     ]
 }
 

@@ -44,7 +44,7 @@ pub(crate) fn detail(call: &Call<'_>) -> Result<Step> {
 /// Answers with the instance that a request names. `print` also gets the name of the service with its group.
 pub(in crate::http) fn show(call: &Call<'_>, print: fn(&Host<'_>, &str) -> Vec<u8>) -> Result<Step> {
     match instance::named_instance(call) {
-        Ok((named, slot)) => answer(&print(&host(&(slot.clone(), slot.instance())), &named.name)),
+        Ok((named, slot)) => answer(&print(&host(&(slot.clone(), slot.shown())), &named.name)),
         Err(Error::Refused(text)) => Ok(Step::Answer(Reply::failure(Failure::NotFound, &text))),
         Err(error) => Err(error),
     }

@@ -21,8 +21,10 @@ use crate::consensus::{Consensus, Options, Transport};
 use crate::http::world::World;
 use crate::model::Durability;
 use crate::model::command::Command;
+use crate::model::configuration::Signature;
+use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceKey};
 use crate::model::restart::{Restart, RestoreReport};
-use crate::model::{Instance, InstanceKey, ServiceKey};
+use crate::model::{Instance, InstanceKey, Row, ServiceKey};
 use crate::net::server::Limits;
 use crate::settings;
 use crate::settings::generated::{cell, check_guide, code_list, table_head, with_part};
@@ -64,6 +66,10 @@ async fn member() -> World {
 async fn full_page() -> String {
     let world = member().await;
     let service = ServiceKey::new("public", "g@@s");
+    let by = Signature { time_us: 1, user: None, address: [127, 0, 0, 1].into() };
+    let maintenance = Arc::new(Maintenance { by, reason: String::new(), ports: Vec::new() });
+    let place = MaintenanceKey { service: service.clone(), endpoint: Endpoint::new("10.0.0.2", None) };
+    world.app.registry.apply(Row::Maintenance(place, Some(maintenance)), 0, false);
     let key = InstanceKey { service, cluster: "c".into(), ip: "10.0.0.1".into(), port: 80, ephemeral: true };
     world.app.commit.run(Command::Register(key, Instance::default())).await.unwrap();
     world.app.traffic.note(0, 200, Duration::ZERO);

@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 use super::{Service, hash_slot};
 use crate::model::{ClusterSettings, Instance, InstanceKey, ServiceSettings};
 use crate::registry::change::Before;
-use crate::registry::fitting_capacity;
 use crate::registry::lists::Lists;
 use crate::registry::slot::{Derived, Slot};
+use crate::registry::{Maintenances, fitting_capacity};
 
 impl Service {
     /// Increases the version (number of changes) of the service, and drops the lists and checksums that were kept for
@@ -35,6 +35,7 @@ impl Service {
         instance: Arc<Instance>,
         now_ms: u64,
         renew: bool,
+        maintenances: &Maintenances,
     ) -> (Arc<Slot>, Before) {
         let mut state = self.state.write();
         if let Some(slot) = state.current(key, found) {
@@ -58,6 +59,9 @@ impl Service {
         let derived = Derived::of(&instance);
         let born = self.version.load(Ordering::Relaxed);
         let slot = Arc::new(Slot::new(name, key.into(), instance, derived, now_ms, born));
+        if maintenances.covering(&self.key, &key.ip, key.port).is_some() {
+            slot.set_under_maintenance(true);
+        }
         self.digest.fetch_add(slot.digest(), Ordering::Relaxed);
         state.insert(hash_slot(&slot), slot.clone());
         self.changed();

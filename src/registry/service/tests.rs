@@ -6,7 +6,7 @@ fn a_service_gives_memory_back_after_a_mass_removal() {
     let key = |port: i32| InstanceKey { cluster: format!("C{}", port % 500).into(), port, ..key_at("10.0.0.1") };
     let service = Service::new(key(0).service);
     for port in 0..10_000 {
-        service.put(&key(port), None, Arc::default(), 0, true);
+        service.put(&key(port), None, Arc::default(), 0, true, &Default::default());
     }
     for port in 1..10_000 {
         service.remove(&key(port), None);

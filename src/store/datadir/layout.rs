@@ -82,6 +82,7 @@ table! {
     PRESUMED_DEAD       = "presumed-dead",          "commit::restore",            false,    false, Other;
     UNHEALTHY           = "unhealthy.json",         "commit::restore",            false,    false, Other;
     MACHINES            = "machines.json",          "commit::restore",            false,    false, Other;
+    AUDIENCE            = "audience.json",          "api::former",                false,    false, Other;
     HISTORY_AGES        = "history.ages",           "api::configurations::prune", true,     false, Other;
     MIGRATED            = "migrated.json",          "cli::migrate",               true,     false, Other;
     BACKUP_SERIES       = "backup-series",          "backup",                     false,    false, Other;

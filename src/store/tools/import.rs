@@ -9,7 +9,7 @@ use super::index::Index;
 use super::kind::{Counts, count};
 use super::merge::Merge;
 use super::reading::{self, PROGRESS_EVERY, check_sound};
-use super::{Job, nacos};
+use super::{Job, drains, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
@@ -32,7 +32,7 @@ pub struct Imported {
     from_nacos: bool,
     /// Why the tokens of the exported node are not valid in the folder.
     other_key: Option<&'static str>,
-    /// What a merge has replaced or brought back, one line each.
+    /// What a merge has replaced or brought back, and what keeps instances from callers, one line each.
     changes: Vec<String>,
     /// Why the export may lack changes that its cluster had acknowledged.
     behind: Option<String>,
@@ -135,7 +135,9 @@ impl Target {
         let (stored, mut draft) = (&self.stored, self.log.begin_draft().map_err(failed)?);
         let (mut rows, mut kinds, mut agreed_changes) = (stored.count(), Counts::new(), 0);
         let mut merge = (rows > 0).then(|| Merge::new(stored, self.alive_ms, self.max_downtime_ms));
+        let mut drains = Vec::new();
         let mut push = |row: Row| {
+            drains.extend(drains::describe(&row));
             rows += u64::from(!stored.has(&row.key()));
             draft.push(&row).map_err(failed)
         };
@@ -148,8 +150,10 @@ impl Target {
             if merge.as_mut().is_none_or(|merge| merge.lets_pass(&row)) { push(row) } else { Ok(()) }
         })?;
         check_member(job, agreed_changes)?;
-        let (rest, changes) = merge.map(|merge| merge.finish(wall_now_ms().saturating_mul(1_000))).unwrap_or_default();
+        let (rest, mut changes) =
+            merge.map(|merge| merge.finish(wall_now_ms().saturating_mul(1_000))).unwrap_or_default();
         rest.into_iter().try_for_each(push)?;
+        changes.append(&mut drains);
 
         let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
         let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));

@@ -112,7 +112,7 @@ fn check(row: &Row) -> Result<(), &'static str> {
             RecordKey::Current(key) | RecordKey::Beta(key) | RecordKey::Variant(key, _) | RecordKey::History(key, _),
             _,
         ) if !key.is_valid() => Err("this is no name of a configuration"),
-        Row::Configuration(..) => Ok(()),
+        Row::Configuration(..) | Row::Maintenance(..) => Ok(()),
         Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => Ok(()),
     }
 }

@@ -108,6 +108,7 @@ fn service_of(key: &RowKey) -> Option<&ServiceKey> {
         RowKey::Service(key) => Some(key),
         RowKey::Cluster(key) => Some(&key.service),
         RowKey::Subscription(key) => Some(&key.service),
+        RowKey::Maintenance(key) => Some(&key.service),
         RowKey::Setting(_) | RowKey::Configuration(_) => None,
     }
 }

@@ -11,9 +11,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::model::configuration::{Record, RecordKey};
+use crate::model::configuration::{Record, RecordKey, Signature};
 use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::{ConnectedClient, Lifetime, Registered};
+use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceKey};
 use crate::model::parts::Layers;
 use crate::model::settings::{Namespace, Setting, SettingKey, Switches, User};
 use crate::model::subscription::{SubscriberKey, Subscription, SubscriptionKey};
@@ -126,6 +127,17 @@ pub(super) enum Line<'a> {
     Configuration {
         key: RecordKey,
         value: Record,
+    },
+    Maintenance {
+        namespace: Cow<'a, str>,
+        service: Cow<'a, str>,
+        ip: Cow<'a, str>,
+        /// `null` stands for all ports.
+        #[serde(deserialize_with = "required")]
+        port: Option<i32>,
+        by: Cow<'a, Signature>,
+        reason: Cow<'a, str>,
+        ports: Cow<'a, [i32]>,
     },
 }
 
@@ -250,7 +262,17 @@ impl<'a> Line<'a> {
             Row::Setting(key, Some(setting)) => return setting_line(key, setting),
             Row::Subscription(key, Some(value)) => subscription_line(key, value),
             Row::Configuration(key, Some(value)) => Line::Configuration { key: key.clone(), value: value.clone() },
+            Row::Maintenance(MaintenanceKey { service, endpoint }, Some(value)) => Line::Maintenance {
+                namespace: (&*service.namespace).into(),
+                service: (&*service.name).into(),
+                ip: (&*endpoint.host).into(),
+                port: endpoint.port,
+                by: Cow::Borrowed(&value.by),
+                reason: (&value.reason).into(),
+                ports: (&value.ports).into(),
+            },
             Row::Instance(_, None)
+            | Row::Maintenance(_, None)
             | Row::Configuration(_, None)
             | Row::Service(_, None)
             | Row::Cluster(_, None)
@@ -310,6 +332,10 @@ impl<'a> Line<'a> {
                 Row::Cluster(key, Some(Arc::new(settings)))
             }
             Line::Configuration { key, value } => Row::Configuration(key, Some(value)),
+            Line::Maintenance { namespace, service, ip, port, by, reason, ports } => {
+                let value = Maintenance { by: by.into_owned(), reason: reason.into_owned(), ports: ports.into_owned() };
+                maintenance(ServiceKey::new(&namespace, &service), Endpoint::new(&ip, port), value)
+            }
             Line::Switches { switches } => setting(SettingKey::Switches, Setting::Switches(switches)),
             Line::Namespace { id, name, description, created } => {
                 let label = Namespace { name: name.into_owned(), description: owned(description), created };
@@ -344,6 +370,10 @@ fn shared(text: Cow<'_, str>) -> Arc<str> {
 
 fn setting(key: SettingKey, setting: Setting) -> Row {
     Row::Setting(key, Some(Arc::new(setting)))
+}
+
+fn maintenance(service: ServiceKey, endpoint: Endpoint, value: Maintenance) -> Row {
+    Row::Maintenance(MaintenanceKey { service, endpoint }, Some(Arc::new(value)))
 }
 
 fn instance_line<'a>(key: &'a InstanceKey, value: &'a Instance) -> Line<'a> {

@@ -161,7 +161,8 @@ fn text_of(row: &Row) -> Option<(&Key, &Configuration)> {
 }
 
 /// Describes the change of the row with this key. A replaced row is named unless clients renew it by themselves. An added
-/// row is named if it gives rights or hides a text, or if the store shows that somebody has removed it.
+/// row is named if it gives rights or hides a text, or if the store shows that somebody has removed it. `drains` names
+/// the maintenances.
 fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
     let service = |key: &ServiceKey| format!("{}/{}", key.namespace, key.name);
     let (name, is_addition_named) = match key {
@@ -183,6 +184,7 @@ fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
             (format!("persistent instance {}:{} of {}", key.ip, key.port, service(&key.service)), false)
         }
         RowKey::Instance(_)
+        | RowKey::Maintenance(_)
         | RowKey::Subscription(_)
         | RowKey::Setting(SettingKey::RaftPosition)
         | RowKey::Configuration(RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Doubt)

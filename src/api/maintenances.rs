@@ -1,0 +1,324 @@
+//! The use cases of [maintenances](crate::model::maintenance).
+//!
+//! A request names an address and a [`Scope`]. It finds the services that have an instance or a maintenance there, and
+//! changes all that the caller may write with one command. The two waits of a deploy have modules of their own:
+//!
+//! - `spread` finds out whether all subscribers know that the address is offline.
+//! - `returns` finds out whether the instances at the address are back.
+
+pub(crate) mod returns;
+pub(crate) mod spread;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use super::current::{self, Standing};
+use super::inventory::{self, name_of};
+use super::{Admitted, App, services};
+use crate::auth::access::{Names, READ, READ_GROUP, WRITE};
+use crate::error::{Error, Refusal, Result};
+use crate::model::command::{Command, Outcome};
+use crate::model::configuration::Signature;
+use crate::model::maintenance::{
+    Endpoint, MAX_REASON_CHARS, Maintenance, MaintenanceChange, MaintenanceKey, Target, Verb,
+};
+use crate::model::member::Member;
+use crate::model::plural::some_of;
+use crate::model::{InstanceKey, ServiceKey, format};
+use crate::registry::{Service, Slot};
+use crate::wire::inventory::{self as shape, Found};
+use crate::wire::maintenance::{Changed, Omission, Share, Site};
+
+/// A guard names at most this many other instances of a service, so that the command stays small.
+const MAX_OTHERS: usize = 8;
+/// A request whose guard fails looks at the instances again, at most this many times in all.
+const MAX_ATTEMPTS: usize = 3;
+
+/// The services that a request is about.
+#[derive(Clone)]
+pub(crate) enum Scope {
+    Service(ServiceKey),
+    /// The services of a group, or of all groups. Without a namespace, it means all that the caller may read.
+    Group {
+        namespace: Option<String>,
+        group: Option<String>,
+    },
+}
+
+impl Scope {
+    /// The caller has to be able to read a named namespace or group wholly. Otherwise a part would pass for the whole.
+    fn admit(&self, app: &App, admitted: &Admitted) -> Result<()> {
+        inventory::check_loaded(app)?;
+        match self {
+            Self::Service(key) => Ok(admitted.require(app, READ, || Names::of(key))?),
+            Self::Group { namespace: None, .. } => Ok(()),
+            Self::Group { namespace: Some(namespace), group } => {
+                let group = group.as_deref().unwrap_or(services::EVERY_GROUP);
+                Ok(admitted.require(app, READ_GROUP, || Names::group(namespace, group))?)
+            }
+        }
+    }
+
+    fn has(&self, key: &ServiceKey) -> bool {
+        match self {
+            Self::Service(own) => own == key,
+            Self::Group { namespace, group } => {
+                namespace.as_deref().is_none_or(|id| *id == *key.namespace)
+                    && group.as_deref().is_none_or(|group| group == key.group())
+            }
+        }
+    }
+
+    /// Returns the same group in all namespaces.
+    fn widened(&self) -> Self {
+        match self {
+            Self::Service(_) => self.clone(),
+            Self::Group { group, .. } => Self::Group { namespace: None, group: group.clone() },
+        }
+    }
+}
+
+/// What one service has at an address.
+#[derive(Default)]
+struct Presence {
+    service: Option<Arc<Service>>,
+    slots: Vec<Arc<Slot>>,
+    maintenances: Vec<(MaintenanceKey, Arc<Maintenance>)>,
+}
+
+type Presences = BTreeMap<ServiceKey, Presence>;
+
+/// Finds the services of `scope` that have an instance or a maintenance at `endpoint`, and that the caller may read.
+fn find(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Presences {
+    let mut found = Presences::new();
+    let is_there = |slot: &Arc<Slot>| endpoint.covers(slot.ip(), slot.port());
+    let candidates = match scope {
+        Scope::Service(key) => Vec::from_iter(app.registry.find_service(key)),
+        Scope::Group { .. } => app.registry.services(),
+    };
+    for service in candidates.into_iter().filter(|service| scope.has(service.key()) && service.any(is_there)) {
+        let slots = service.slots().into_iter().filter(is_there).collect();
+        found.insert(service.key().clone(), Presence { service: Some(service), slots, maintenances: Vec::new() });
+    }
+    for (key, maintenance) in app.registry.maintenances().all() {
+        let is_at_port = match (endpoint.port, key.endpoint.port) {
+            (Some(port), None) => maintenance.ports.contains(&port) || found.contains_key(&key.service),
+            (asked, own) => asked.is_none() || asked == own,
+        };
+        if is_at_port && key.endpoint.host == endpoint.host && scope.has(&key.service) {
+            let presence = found.entry(key.service.clone()).or_default();
+            presence.service = app.registry.find_service(&key.service);
+            presence.maintenances.push((key, maintenance));
+        }
+    }
+    found.retain(|key, _| admitted.would_have(app, READ, || Names::of(key)));
+    found
+}
+
+impl Presence {
+    fn all_slots(&self) -> impl Iterator<Item = Arc<Slot>> {
+        self.service.iter().flat_map(|service| service.slots())
+    }
+
+    fn usable_here(&self) -> usize {
+        self.slots.iter().filter(|slot| slot.is_usable()).count()
+    }
+
+    fn usable_elsewhere(&self, endpoint: &Endpoint) -> impl Iterator<Item = Arc<Slot>> {
+        self.all_slots().filter(|slot| slot.is_usable() && !endpoint.covers(slot.ip(), slot.port()))
+    }
+
+    /// Returns the service's part of a command, without a guard.
+    fn target(&self, service: &ServiceKey, endpoint: &Endpoint) -> Target {
+        let host = endpoint.with_port(None);
+        let on_host = self.all_slots().filter(|slot| host.covers(slot.ip(), slot.port()));
+        Target { service: service.clone(), ports: on_host.map(|slot| slot.port()).collect(), others: Vec::new() }
+    }
+}
+
+/// Describes all that `scope` has at an address. This looks at every instance, so it is slow work.
+pub(crate) fn site(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Result<Site> {
+    scope.admit(app, admitted)?;
+    let mut site = Site { is_stale: is_stale(app, admitted), ..Site::default() };
+    let mut other_namespaces = BTreeSet::new();
+    for (key, presence) in find(app, admitted, &scope.widened(), endpoint) {
+        if !scope.has(&key) {
+            other_namespaces.insert(key.namespace.to_string());
+            continue;
+        }
+        let usable_elsewhere = presence.usable_elsewhere(endpoint).count();
+        site.services.push(Share { service: name_of(&key), usable_here: presence.usable_here(), usable_elsewhere });
+        site.maintenances.extend(presence.maintenances.iter().map(describe));
+        let instances = inventory::describe_all(presence.slots).into_iter();
+        site.instances.extend(instances.map(|instance| Found { service: name_of(&key), instance }));
+    }
+    site.other_namespaces = other_namespaces.into_iter().collect();
+    Ok(site)
+}
+
+/// Returns the maintenances that the caller may read, in one `namespace` or in all.
+pub(crate) fn list(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Vec<shape::Maintenance> {
+    let mut all = app.registry.maintenances().all();
+    all.retain(|(MaintenanceKey { service, .. }, _)| {
+        namespace.is_none_or(|id| *id == *service.namespace) && admitted.would_have(app, READ, || Names::of(service))
+    });
+    all.iter().map(describe).collect()
+}
+
+/// Returns the maintenances of a service that the caller has been admitted for.
+pub(crate) fn of_service(app: &App, service: &ServiceKey) -> Vec<shape::Maintenance> {
+    app.registry.maintenances().of(service).iter().map(describe).collect()
+}
+
+fn describe((key, maintenance): &(MaintenanceKey, Arc<Maintenance>)) -> shape::Maintenance {
+    shape::Maintenance {
+        service: name_of(&key.service),
+        ip: key.endpoint.host.to_string(),
+        port: key.endpoint.port,
+        since_ms: maintenance.by.time_ms(),
+        user: maintenance.by.user.as_deref().map(str::to_owned),
+        from: maintenance.by.address.to_string(),
+        reason: maintenance.reason.clone(),
+    }
+}
+
+/// What a request to begin maintenances asks for.
+pub(crate) struct Beginning {
+    pub(crate) reason: String,
+    /// Whether nothing changes if a service would lose its last usable instance.
+    pub(crate) keeps_last: bool,
+}
+
+/// Begins a maintenance for each service of `scope` at an address.
+pub(crate) async fn begin(
+    app: &App,
+    admitted: &Admitted,
+    (scope, endpoint): (Scope, Endpoint),
+    Beginning { reason, keeps_last }: Beginning,
+) -> Result<Changed> {
+    if reason.chars().count() > MAX_REASON_CHARS {
+        return Err(Error::Input(format!("a reason may have {MAX_REASON_CHARS} characters")));
+    }
+    scope.admit(app, admitted)?;
+    let address = admitted.address().unwrap_or(Ipv4Addr::LOCALHOST.into());
+    let by = Signature { time_us: crate::commit::date_us(), user: admitted.user().cloned(), address };
+    for _ in 0..MAX_ATTEMPTS {
+        let mut found = find(app, admitted, &scope, &endpoint);
+        if found.is_empty() {
+            return Err(Refusal::UnknownInstance.about(""));
+        }
+        let denied = take_denied(app, admitted, &scope, &mut found)?;
+        check_possible(app, admitted)?;
+        let targets = if keeps_last { guarded_targets(&found, &endpoint)? } else { targets(&found, &endpoint) };
+        let verb = Verb::Begin { by: by.clone(), reason: reason.clone() };
+        if carry_out(app, admitted, MaintenanceChange { endpoint: endpoint.clone(), verb, targets }).await? {
+            return Ok(Changed { done: found.keys().map(name_of).collect(), denied, waiting: Vec::new() });
+        }
+    }
+    Err(Error::Unavailable("other instances are being taken offline at the same time; try again".into()))
+}
+
+/// Ends the maintenances of `scope` at an address. With `waited_ms`, a service's only end if its instances there have
+/// [come back](returns) within that time.
+pub(crate) async fn end(
+    app: &App,
+    admitted: &Admitted,
+    (scope, endpoint): (Scope, Endpoint),
+    waited_ms: Option<u64>,
+) -> Result<Changed> {
+    scope.admit(app, admitted)?;
+    // A stale member would take a maintenance that it doesn't know for one that has ended.
+    if waited_ms.is_none() && is_stale(app, admitted) {
+        return Err(admitted.standing().refusal());
+    }
+    let mut found = find(app, admitted, &scope, &endpoint);
+    let mut changed = Changed::default();
+    if let Some(waited_ms) = waited_ms {
+        for (service, reason) in returns::lacks(app, admitted, &found, waited_ms).await {
+            found.remove(&service);
+            changed.waiting.push(Omission { service: name_of(&service), reason });
+        }
+    }
+    // A service without a maintenance needs no change, and so no right.
+    let (mut ending, untouched): (Presences, Presences) =
+        found.into_iter().partition(|(_, presence)| !presence.maintenances.is_empty());
+    changed.denied = take_denied(app, admitted, &scope, &mut ending)?;
+    let targets = targets(&ending, &endpoint);
+    carry_out(app, admitted, MaintenanceChange { endpoint, verb: Verb::End, targets }).await?;
+    changed.done = ending.keys().chain(untouched.keys()).map(name_of).collect();
+    Ok(changed)
+}
+
+/// Ends the maintenance that covers an instance, if there is one. The caller may change its service.
+pub(super) async fn end_for(app: &App, admitted: &Admitted, key: &InstanceKey) -> Result<()> {
+    // The maintenance may have begun through another member a moment ago. Without a majority, this node's data decide.
+    current::standing(app).await;
+    if app.registry.maintenances().covering(&key.service, &key.ip, key.port).is_none() {
+        return Ok(());
+    }
+    let endpoint = Endpoint::new(&key.ip, Some(key.port));
+    let presence = Presence { service: app.registry.find_service(&key.service), ..Presence::default() };
+    let targets = vec![presence.target(&key.service, &endpoint)];
+    carry_out(app, admitted, MaintenanceChange { endpoint, verb: Verb::End, targets }).await.map(drop)
+}
+
+/// Takes out the services that the caller may not change. A request for a single service fails instead.
+fn take_denied(app: &App, admitted: &Admitted, scope: &Scope, found: &mut Presences) -> Result<Vec<Omission>> {
+    let mut denied = Vec::new();
+    for key in found.keys().cloned().collect::<Vec<_>>() {
+        let Err(denial) = admitted.require(app, WRITE, || Names::of(&key)) else { continue };
+        if matches!(scope, Scope::Service(_)) {
+            return Err(denial.into());
+        }
+        denied.push(Omission { service: name_of(&key), reason: Error::from(denial).message().to_owned() });
+        found.remove(&key);
+    }
+    Ok(denied)
+}
+
+/// Whether the cluster may have maintenances that this member doesn't know.
+fn is_stale(app: &App, admitted: &Admitted) -> bool {
+    admitted.standing() != Standing::Current && !app.members.others().iter().any(Member::is_nacos)
+}
+
+/// Fails unless all members can learn of a maintenance.
+fn check_possible(app: &App, admitted: &Admitted) -> Result<()> {
+    let obstacle = if app.members.others().iter().any(Member::is_nacos) {
+        Error::Refused("the cluster has Nacos members".into())
+    } else if let Err(behind) = app.members.require_level(format::MAINTENANCES) {
+        behind
+    } else if admitted.standing() != Standing::Current {
+        admitted.standing().refusal()
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::NoMaintenance.about(obstacle.message()))
+}
+
+fn targets(found: &Presences, endpoint: &Endpoint) -> Vec<Target> {
+    found.iter().map(|(key, presence)| presence.target(key, endpoint)).collect()
+}
+
+/// Gives each service that loses a usable instance a guard. Fails if one of them has no other.
+fn guarded_targets(found: &Presences, endpoint: &Endpoint) -> Result<Vec<Target>> {
+    let mut targets = targets(found, endpoint);
+    let mut last_of = Vec::new();
+    for (target, presence) in targets.iter_mut().zip(found.values()).filter(|(_, presence)| presence.usable_here() > 0)
+    {
+        let others = presence.usable_elsewhere(endpoint).take(MAX_OTHERS);
+        target.others = others.map(|slot| Endpoint::new(slot.ip(), Some(slot.port()))).collect();
+        if target.others.is_empty() {
+            last_of.push(name_of(&target.service));
+        }
+    }
+    if last_of.is_empty() { Ok(targets) } else { Err(Refusal::LastInstance.about(&some_of(&last_of))) }
+}
+
+/// Returns `false` if a guard has failed. An empty change is left out, because even that would raise the format level.
+async fn carry_out(app: &App, admitted: &Admitted, change: MaintenanceChange) -> Result<bool> {
+    if change.targets.is_empty() {
+        return Ok(true);
+    }
+    Ok(super::change(app, admitted, Command::Maintenance(Box::new(change))).await? == Outcome::Done)
+}

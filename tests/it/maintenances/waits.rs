@@ -1,0 +1,206 @@
+//! Tests of `nacre offline --wait` and `nacre online --wait`, and of waits just after a start.
+
+use std::fs;
+use std::net::TcpListener;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use tokio::task::spawn_blocking;
+
+use super::{maintenances, offered};
+use crate::cluster::trio::Trio;
+use crate::every_day::{LASTING, PATIENCE, at, run};
+use crate::grpc::client::Client;
+use crate::program::Done;
+use crate::push::Subscriber;
+use crate::requests::{Requests, instance_target};
+use crate::server::{Port, Server};
+use crate::wait::{wait_for_part, wait_for_value};
+
+const SHORT_WAIT: &str = "--wait --settle 0s --timeout 1s";
+const OFFLINE: &str = "offline 127.0.0.2:80 --wait --settle 0s";
+
+fn register_two(server: &Server) {
+    ["127.0.0.2", "127.0.0.3"].into_iter().for_each(|ip| server.register("G@@a", ip, 80, LASTING));
+}
+
+/// Runs a command while `client` answers the node's requests.
+async fn run_answering(server: &Server, line: &'static str, client: &mut Client) -> Done {
+    let address = server.address();
+    let mut command = spawn_blocking(move || at(address, line));
+    loop {
+        tokio::select! {
+            done = &mut command => return done.unwrap(),
+            request = client.receive() => assert!(request.is_some()),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn offline_waits_until_the_subscribers_of_both_transports_have_confirmed() {
+    let (server, port) = Server::with_grpc(&[], "");
+    register_two(&server);
+    let mut client = Client::connect_lively(port).await;
+    client.subscribe("a").await;
+    let subscriber = Subscriber::at("127.0.0.1", "Nacos-Java-Client:v1.4.8");
+    subscriber.subscribe(&mut server.client(), "G@@a", "127.0.0.1");
+    let line = "offline 127.0.0.2:80 --wait --settle 0s --timeout 1s";
+    run_answering(&server, line, &mut client).await.is(1, &["shop at 127.0.0.1 (Nacos-Java-Client:v1.4.8) lacks"]);
+    assert_eq!(maintenances(&server), ["a 80"]);
+
+    while let Some(pushed) = subscriber.next(Duration::from_millis(200)) {
+        subscriber.acknowledge(&pushed);
+    }
+    subscriber.subscribe(&mut server.client(), "G@@a", "127.0.0.1");
+    run_answering(&server, OFFLINE, &mut client).await.is(0, &["has reached 2 subscribers"]);
+
+    server.change("DELETE", "/v1/maintenances?ip=127.0.0.2");
+    subscriber.subscribe(&mut server.client(), "G@@a", "127.0.0.1");
+    run(&server, &format!("offline 127.0.0.2:80 --until-restart {SHORT_WAIT}")).is(1, &["lacks the new list"]);
+    assert!(maintenances(&server).is_empty());
+}
+
+#[test]
+fn offline_lets_the_settle_time_pass_unless_the_address_is_put_online() {
+    let server = Server::start(&[]);
+    register_two(&server);
+    let began = Instant::now();
+    run(&server, "offline 127.0.0.2 --wait --settle 1s").is(0, &["waiting 1 s more"]);
+    assert!(began.elapsed() >= Duration::from_secs(1));
+    run(&server, "online 127.0.0.2").is(0, &[]);
+    let address = server.address();
+    let command = thread::spawn(move || at(address, "offline 127.0.0.2 --wait --timeout 3s"));
+    wait_for_value(PATIENCE, "the maintenance", 1, || maintenances(&server).len());
+    run(&server, "online 127.0.0.2").is(0, &[]);
+    command.join().unwrap().is(1, &["public/G/a"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_instance_needs_force_which_names_the_libraries_that_ignore_empty_lists() {
+    let (server, port) = Server::with_grpc(&[], "");
+    register_two(&server);
+    server.register("G@@only", "127.0.0.2", 80, LASTING);
+    let mut client = Client::connect_as(port, "Nacos-Go-Client:v2.3.5").await;
+    client.subscribe("only").await;
+    for line in [OFFLINE.to_owned(), format!("{OFFLINE} --until-restart")] {
+        run(&server, &line).refuses(1, "last usable instance of public/G/only; --force");
+    }
+    assert_eq!(offered(&server, "a").len(), 2);
+    let done = run_answering(&server, "offline 127.0.0.2:80 --wait --settle 0s --force", &mut client).await;
+    done.is(0, &["no usable instance is left of public/G/only", "(Nacos-Go-Client:v2.3.5) ignores empty lists"]);
+}
+
+#[test]
+fn two_deploys_through_two_members_leave_one_instance() {
+    let trio = Trio::start("");
+    register_two(&trio.servers[0]);
+    let [first, second, third] = trio.addresses();
+    for _ in 0..10 {
+        trio.servers.iter().for_each(|one| wait_for_value(PATIENCE, "both instances", 2, || offered(one, "a").len()));
+        let begin = |(member, ip): (std::net::SocketAddr, &'static str)| {
+            thread::spawn(move || member.ask("POST", &format!("/v1/maintenances?ip={ip}&keepLast=true")).status)
+        };
+        let mut statuses = [(first, "127.0.0.2"), (second, "127.0.0.3")].map(begin).map(|one| one.join().unwrap());
+        statuses.sort_unstable();
+        assert_eq!((statuses, maintenances(&trio.servers[2]).len()), ([200, 400], 1));
+        for ip in ["127.0.0.2", "127.0.0.3"] {
+            third.change("DELETE", &format!("/v1/maintenances?ip={ip}"));
+        }
+    }
+}
+
+#[test]
+fn offline_waits_for_the_subscribers_of_other_members_and_for_a_member_that_is_down() {
+    let mut trio = Trio::start("");
+    register_two(&trio.servers[0]);
+    trio.servers.iter().for_each(|one| wait_for_value(PATIENCE, "both instances", 2, || offered(one, "a").len()));
+    run(&trio.servers[0], OFFLINE).is(0, &[]);
+    run(&trio.servers[1], "online 127.0.0.2").is(0, &[]);
+    let subscriber = Subscriber::at("127.0.0.1", "Nacos-Java-Client:v1.4.8");
+    subscriber.subscribe(&mut trio.servers[2].client(), "G@@a", "127.0.0.1");
+    let line = format!("offline 127.0.0.2:80 {SHORT_WAIT}");
+    run(&trio.servers[0], &line).is(1, &["lacks the new list of public/G/a"]);
+    trio.kill9(&[2]);
+    wait_for_part(PATIENCE, "doesn't name its subscribers", || run(&trio.servers[0], &line).is(1, &[]).err);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_start_both_kinds_of_wait_miss_the_former_clients() {
+    let (mut server, port) = Server::with_grpc(&[], "");
+    register_two(&server);
+    server.publish("a.txt", "1");
+    let mut client = Client::connect_lively(port).await;
+    client.subscribe("a").await;
+    let known = json!({"dataId": "a.txt", "group": "G", "md5": "c4ca4238a0b923820dcc509a6f75849b"});
+    client.succeed("ConfigBatchListenRequest", json!({"listen": true, "configListenContexts": [known]})).await;
+    let file = server.home().join("data/audience.json");
+    wait_for_value(PATIENCE, "both clients", 2, || {
+        fs::read_to_string(&file).unwrap_or_default().matches("127.").count()
+    });
+    server.crash();
+    server.crash();
+    run(&server, &format!("offline 127.0.0.2:80 {SHORT_WAIT}")).is(1, &["has not subscribed to public/G/a again"]);
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("G")).unwrap();
+    fs::write(folder.path().join("G/a.txt"), "2").unwrap();
+    let apply = format!("configs apply {} --yes --wait --timeout 1s", folder.path().display());
+    run(&server, &apply).is(1, &["127.0.0.1 has not listened to public/G/a.txt again"]);
+
+    let mut client = Client::connect_lively(port).await;
+    client.subscribe("a").await;
+    run_answering(&server, "offline 127.0.0.2:80 --wait --settle 0s --timeout 20s", &mut client).await.is(0, &[]);
+    server.kill9();
+    fs::remove_file(file).unwrap();
+    server.restart();
+    run(&server, &format!("offline 127.0.0.2:80 {SHORT_WAIT}")).is(1, &["subscribers may be missing"]);
+}
+
+#[test]
+fn online_ends_each_maintenance_when_its_own_instance_is_back() {
+    let server = Server::start(&[]);
+    let port = Port::reserve();
+    let number = port.number;
+    for name in ["G@@back", "G@@killed", "G@@gone"] {
+        server.register(name, "127.0.0.1", number, LASTING);
+    }
+    run(&server, "offline 127.0.0.1").is(0, &[]);
+    server.change("DELETE", &instance_target("G@@gone", "127.0.0.1", number, ""));
+    let address = server.address();
+    let wait_while_beating = || {
+        let command = thread::spawn(move || at(address, "online 127.0.0.1 --wait --timeout 3s"));
+        while !command.is_finished() {
+            server.change("PUT", &format!("/v1/ns/instance/beat?serviceName=G@@back&ip=127.0.0.1&port={number}"));
+            thread::sleep(Duration::from_millis(100));
+        }
+        command.join().unwrap()
+    };
+    wait_while_beating().is(1, &["refuses connections"]);
+    assert_eq!(maintenances(&server).len(), 3);
+    let _listener = TcpListener::bind(("127.0.0.1", number)).unwrap();
+    wait_while_beating().is(1, &["has given no sign of life", "G/gone is not back: no instance is registered"]);
+    assert_eq!(maintenances(&server), ["gone null", "killed null"]);
+    assert_eq!((offered(&server, "back").len(), offered(&server, "killed").len()), (1, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn online_waits_for_a_new_grpc_process_and_for_the_check_of_a_persistent_instance() {
+    let (server, grpc_port) = Server::with_grpc(&[], "");
+    let port = Port::reserve();
+    let instance = json!({"ip": "127.0.0.1", "port": port.number});
+    let mut old = Client::connect_lively(grpc_port).await;
+    old.register_with("connected", instance.clone()).await;
+    server.register("G@@kept", "127.0.0.1", port.number, "ephemeral=false");
+    run(&server, "offline 127.0.0.1").is(0, &[]);
+    drop(old);
+    run(&server, "online 127.0.0.1 --wait --timeout 1s").is(1, &["G/connected is not back", "G/kept is not back"]);
+    assert_eq!(maintenances(&server).len(), 2);
+
+    let address = server.address();
+    let command = spawn_blocking(move || at(address, "online 127.0.0.1 --wait"));
+    let _listener = TcpListener::bind(("127.0.0.1", port.number)).unwrap();
+    let mut new = Client::connect_lively(grpc_port).await;
+    new.register_with("connected", instance).await;
+    command.await.unwrap().is(0, &["connected", "kept"]);
+    assert_eq!([offered(&server, "connected").len(), offered(&server, "kept").len()], [1, 1]);
+}
