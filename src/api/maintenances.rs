@@ -12,6 +12,7 @@ pub(crate) mod spread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::current::{self, Standing};
 use super::inventory::{self, name_of};
@@ -140,7 +141,9 @@ impl Presence {
 /// Describes all that `scope` has at an address. This looks at every instance, so it is slow work.
 pub(crate) fn site(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Result<Site> {
     scope.admit(app, admitted)?;
-    let mut site = Site { is_stale: is_stale(app, admitted), ..Site::default() };
+    let may_serve = |member: &Member| absence(app, &member.address()).is_none();
+    let is_stale = is_unsure(app, admitted) && app.members.others().iter().any(may_serve);
+    let mut site = Site { is_stale, ..Site::default() };
     let mut other_namespaces = BTreeSet::new();
     for (key, presence) in find(app, admitted, &scope.widened(), endpoint) {
         if !scope.has(&key) {
@@ -229,13 +232,13 @@ pub(crate) async fn end(
 ) -> Result<Changed> {
     scope.admit(app, admitted)?;
     // A stale member would take a maintenance that it doesn't know for one that has ended.
-    if waited_ms.is_none() && is_stale(app, admitted) {
+    if waited_ms.is_none() && is_unsure(app, admitted) {
         return Err(admitted.standing().refusal());
     }
     let mut found = find(app, admitted, &scope, &endpoint);
     let mut changed = Changed::default();
     if let Some(waited_ms) = waited_ms {
-        for (service, reason) in returns::lacks(app, admitted, &found, waited_ms).await {
+        for (service, reason) in returns::lacks(app, admitted, &found, &endpoint, waited_ms).await {
             found.remove(&service);
             changed.waiting.push(Omission { service: name_of(&service), reason });
         }
@@ -278,8 +281,13 @@ fn take_denied(app: &App, admitted: &Admitted, scope: &Scope, found: &mut Presen
 }
 
 /// Whether the cluster may have maintenances that this member doesn't know.
-fn is_stale(app: &App, admitted: &Admitted) -> bool {
+fn is_unsure(app: &App, admitted: &Admitted) -> bool {
     admitted.standing() != Standing::Current && !app.members.others().iter().any(Member::is_nacos)
+}
+
+/// Returns for how long another member has been without a process.
+fn absence(app: &App, member: &str) -> Option<Duration> {
+    app.cluster.as_ref()?.peers().links.absence(member)
 }
 
 /// Fails unless all members can learn of a maintenance.

@@ -77,13 +77,13 @@ pub(super) fn run(flags: &OfflineFlags) -> Result<Verdict> {
     }
     let after = client.site()?;
     report.print_text(&after)?;
-    remark_emptied(&client, &before, &after);
+    let services: Vec<Name> = before.services.iter().map(|share| share.service.clone()).collect();
+    remark_emptied(&client, &services, &emptied(&before, &after));
     let is_whole = client.remark_other_namespaces(&after) & report.remark_failures();
     if !flags.wait || report.has_failures() {
         report.print_json(&after, json!({}))?;
         return Ok(Verdict::of(is_whole));
     }
-    let services: Vec<Name> = before.services.into_iter().map(|share| share.service).collect();
     let Spread { subscribers, behind, .. } = wait(&client, flags, &services);
     behind.iter().for_each(|sentence| terminal::remark(sentence));
     report.print_json(&after, json!({ "subscribers": subscribers, "behind": behind }))?;
@@ -118,27 +118,35 @@ fn take_offline(
             }
         }
     }
+    let refusal = |last_of: Vec<&Name>| (!last_of.is_empty()).then(|| Refusal::LastInstance.about(&some_of(&last_of)));
     let last = before.services.iter().filter(|share| share.usable_here > 0 && share.usable_elsewhere == 0);
-    let last_of: Vec<_> = last.map(|share| &share.service).collect();
-    if keeps_last && !last_of.is_empty() {
-        return Some(Refusal::LastInstance.about(&some_of(&last_of)));
+    if keeps_last && let Some(refusal) = refusal(last.map(|share| &share.service).collect()) {
+        return Some(refusal);
     }
-    report.set_enabled(before.instances.iter().filter(|one| one.instance.enabled).collect());
-    None
+    let due: Vec<_> = before.instances.iter().filter(|one| one.instance.enabled).collect();
+    report.set_enabled(due.clone());
+    if !keeps_last {
+        return None;
+    }
+    // These changes carry no guard. Of two deploys at once, at least one sees the other afterwards.
+    refusal(emptied(before, &client.site().ok()?)).inspect(|_| Report::new(client, before, true).set_enabled(due))
 }
 
-/// Names the services that have lost their last usable instance, and the subscribers that won't notice.
-fn remark_emptied(client: &SiteClient<'_>, before: &Site, after: &Site) {
-    let served_here = before.services.iter().filter(|share| share.usable_here > 0).map(|share| &share.service);
-    let served_here: BTreeSet<_> = served_here.collect();
+/// Returns the services that have lost their last usable instance.
+fn emptied<'s>(before: &'s Site, after: &Site) -> Vec<&'s Name> {
     let unserved = after.services.iter().filter(|share| share.usable_here + share.usable_elsewhere == 0);
-    let emptied: Vec<Name> =
-        unserved.map(|share| share.service.clone()).filter(|one| served_here.contains(one)).collect();
-    if emptied.is_empty() {
-        return;
+    let unserved: BTreeSet<_> = unserved.map(|share| &share.service).collect();
+    let served_here = before.services.iter().filter(|share| share.usable_here > 0).map(|share| &share.service);
+    served_here.filter(|service| unserved.contains(service)).collect()
+}
+
+/// Names these services, and the subscribers that won't notice that their lists are empty.
+fn remark_emptied(client: &SiteClient<'_>, services: &[Name], emptied: &[&Name]) {
+    if !emptied.is_empty() {
+        terminal::remark(&format!("no usable instance is left of {}", some_of(emptied)));
     }
-    terminal::remark(&format!("no usable instance is left of {}", some_of(&emptied)));
-    for subscriber in client.spread(&emptied).map(|spread| spread.ignoring_empty_lists).unwrap_or_default() {
+    // A subscriber of some clusters can lose its last instance while the service has others.
+    for subscriber in client.spread(services).map(|spread| spread.ignoring_empty_lists).unwrap_or_default() {
         terminal::remark(&format!("{subscriber} ignores empty lists by default, and may go on calling the address"));
     }
 }

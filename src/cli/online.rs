@@ -56,14 +56,13 @@ pub(super) fn run(flags: &OnlineFlags) -> Result<Verdict> {
     let (after, behind) = if flags.wait {
         wait(&client, &mut report, before, began, flags.timeout)
     } else {
-        (put_online(&client, &mut report, &before)?, Vec::new())
+        let after = put_online(&client, &mut report, &before)?;
+        let behind = Vec::from_iter(doubt(&after));
+        (after, behind)
     };
     report.print_text(&after)?;
     report.print_json(&after, if flags.wait { json!({ "behind": behind }) } else { json!({}) })?;
     remark_unusable(after.instances.iter().filter(|one| one.instance.enabled));
-    if after.is_stale && after.maintenances.is_empty() {
-        terminal::remark("this member is not sure of its data, so a maintenance that it doesn't know would stay");
-    }
     behind.iter().for_each(|sentence| terminal::remark(sentence));
     Ok(Verdict::of(client.remark_other_namespaces(&after) & report.remark_failures() && behind.is_empty()))
 }
@@ -114,7 +113,9 @@ fn wait(
         });
         expected.extend(site.services.iter().map(|share| share.service.clone()));
         let (behind, has_changed) = match round {
-            Ok((changed, has_changed)) => (lacks(client, &expected, &changed), has_changed),
+            Ok((changed, has_changed)) => {
+                (doubt(&site).into_iter().chain(lacks(client, &expected, &changed)).collect(), has_changed)
+            }
             Err(error) => (vec![format!("the instances are not known: {}", error.message())], false),
         };
         // After a change, a further round shows whether all members offer the instances.
@@ -142,6 +143,11 @@ fn lacks(client: &SiteClient<'_>, expected: &BTreeSet<Name>, changed: &Changed) 
     let gone = gone.map(|service| format!("{service} is not back: no instance is registered"));
     let waiting = changed.waiting.iter().map(|Omission { service, reason }| format!("{service} is not back: {reason}"));
     waiting.chain(gone).collect()
+}
+
+/// Says that the address may be offline at other members.
+fn doubt(site: &Site) -> Option<String> {
+    site.is_stale.then(|| "this member is not sure of its data, and others may keep the address offline".to_owned())
 }
 
 /// Says which online instances still get no calls.

@@ -89,8 +89,8 @@ pub(crate) struct Links {
     clocks: RwLock<BTreeMap<String, (u64, Instant)>>,
     /// Since when each peer that can't be reached in any way has been silent.
     silent: RwLock<BTreeMap<String, Instant>>,
-    /// The same for these peers and those without a process.
-    lost: RwLock<BTreeMap<String, Instant>>,
+    /// The same for the peers without a process.
+    absent: RwLock<BTreeMap<String, Instant>>,
 }
 
 impl Links {
@@ -111,7 +111,7 @@ impl Links {
         links.extend(link.map(|link| (address.to_owned(), link)));
         drop(links);
         let is_unreached = self.detour(address).is_none();
-        for (times, applies) in [(&self.silent, is_silent), (&self.lost, is_silent || is_absent)] {
+        for (times, applies) in [(&self.silent, is_silent), (&self.absent, is_absent)] {
             if applies && is_unreached {
                 times.write().entry(address.to_owned()).or_insert_with(Instant::now);
             } else {
@@ -120,9 +120,9 @@ impl Links {
         }
     }
 
-    /// Returns for how long a peer has been silent or without a process.
-    pub(crate) fn lost_for(&self, address: &str) -> Option<Duration> {
-        self.lost.read().get(address).map(Instant::elapsed)
+    /// Returns for how long a peer has been without a process.
+    pub(crate) fn absence(&self, address: &str) -> Option<Duration> {
+        self.absent.read().get(address).map(Instant::elapsed)
     }
 
     /// Returns for how long a peer that may be running has taken no message, not even by a detour.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::resolve::Step;
+use super::resolve::{Source, Step};
 use super::swings::{Swings, rejection_behind};
 use super::{Author, date_ms};
 use crate::model::command::{Cause, Command};
@@ -269,7 +269,35 @@ impl Recorder<'_> {
             }
             _ => {}
         }
-        apply(step).inspect(|change| self.note_instance(change, deed, cause, registry))
+        let is_registration = matches!(
+            step,
+            Step::Row { source: Source::Request { renew: true }, .. } | Step::NotifyInstance { renew: true, .. }
+        );
+        apply(step).inspect(|change| match change {
+            Change::Put { service, slot, .. } if is_registration && slot.is_under_maintenance() => {
+                self.note_newcomer(change, service, slot, deed, registry);
+            }
+            _ => self.note_instance(change, deed, cause, registry),
+        })
+    }
+
+    /// Notes a registration under a maintenance as that of a new process, also if the record of the old one is still there.
+    fn note_newcomer(
+        &mut self,
+        change: &Change,
+        service: &Arc<Service>,
+        slot: &Arc<Slot>,
+        deed: &Deed,
+        registry: &Registry,
+    ) {
+        if let Some((.., transition)) = change.transition() {
+            self.state.swings.note(registry, service, slot, &transition, deed.cause, self.at_ms);
+        }
+        if !deed.is_routine || self.admits(service) {
+            let maintenance = registry.maintenances().covering(service.key(), slot.ip(), slot.port());
+            let transition = Transition { before: None, after: Some(slot.shown()) };
+            self.push(Deed { maintenance, ..deed.clone() }, Noted::Instance(service.clone(), slot.clone(), transition));
+        }
     }
 
     fn note_row(&mut self, row: &Row, deed: &Deed, registry: &Registry) {

@@ -11,13 +11,15 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 /// One subscriber of a service.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Recipient {
     pub(crate) ip: IpAddr,
     pub(crate) app: String,
     /// Name and version of its library.
     pub(crate) agent: String,
     pub(crate) is_connected: bool,
+    /// The parameter `clusters` of each of its subscriptions.
+    pub(crate) clusters: Vec<String>,
     /// Whether its receipt is confirmed.
     pub(crate) has_list: bool,
 }

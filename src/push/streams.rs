@@ -366,6 +366,7 @@ impl Streams {
                 app: client.app().to_owned(),
                 agent: client.agent.to_string(),
                 is_connected: true,
+                clusters: topics.iter().map(|(_, topic)| topic.clusters.to_string()).collect(),
                 has_list: own.all(|one| one.receipt == Receipt::Confirmed),
             })
         };

@@ -275,6 +275,7 @@ impl Subscriptions {
             app: one.subscription.app.to_string(),
             agent: key.agent.to_string(),
             is_connected: false,
+            clusters: vec![key.clusters.to_string()],
             has_list: one.receipt == Receipt::Confirmed,
         })
     }

@@ -16,7 +16,7 @@ pub(crate) struct Site {
     pub(crate) maintenances: Vec<Maintenance>,
     /// The ids of the other namespaces that have the address, as far as the caller may read them.
     pub(crate) other_namespaces: Vec<String>,
-    /// Whether the answering member may lack recent maintenances.
+    /// Whether other members may be serving with maintenances that the answering one lacks.
     pub(crate) is_stale: bool,
 }
 
@@ -59,6 +59,6 @@ pub(crate) struct Spread {
     pub(crate) behind: Vec<String>,
     /// The services for which the answering node offers the address.
     pub(crate) offered: Vec<Name>,
-    /// The subscribers of services without a usable instance whose libraries keep the old list by default.
+    /// The subscribers that have no usable instance left, and whose libraries keep the old list by default.
     pub(crate) ignoring_empty_lists: Vec<String>,
 }

@@ -150,8 +150,13 @@ fn a_maintenance_shows_everywhere_also_without_an_instance() {
     let metrics = server.fetch("/actuator/prometheus").text();
     assert!(metrics.contains("nacre_maintenances 1") && metrics.contains("address=\"127.0.0.2:80\""), "{metrics}");
 
-    server.register("G@@a", "127.0.0.2", 80, LASTING);
-    wait_for_part(PATIENCE, "under maintenance", || run(&server, "journal --json").out);
+    let count = |part: &str| run(&server, "journal --json").out.matches(part).count();
+    wait_for_value(PATIENCE, "the entry of the maintenance", 1, || count("drained"));
+    // The second process finds the record of the first one.
+    for number in 1..=2 {
+        server.register("G@@a", "127.0.0.2", 80, LASTING);
+        wait_for_value(PATIENCE, "the new process", number, || count("under maintenance"));
+    }
     server.change("DELETE", &instance_target("G@@a", "127.0.0.3", 80, ""));
     wait_for_part(PATIENCE, "suspects", || run(&server, "journal --json").out);
     let entries = run(&server, "journal --json").out;
@@ -206,4 +211,15 @@ fn a_cluster_keeps_a_maintenance_through_the_loss_of_members() {
     trio.settled();
     run(&trio.servers[0], "online 127.0.0.2").is(0, &[]);
     trio.servers.iter().for_each(|server| wait_for_value(PATIENCE, "the instance", 1, || offered(server, "a").len()));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_member_that_is_cut_off_does_not_vouch_for_an_address() {
+    let trio = Trio::start("");
+    trio.servers[0].register("G@@a", "127.0.0.2", 80, LASTING);
+    trio.servers[1..].iter().for_each(|server| server.signal("STOP"));
+    for line in ["online 127.0.0.2", "online 127.0.0.2 --wait --timeout 1s"] {
+        run(&trio.servers[0], line).is(1, &["others may keep the address offline"]);
+    }
 }

@@ -29,7 +29,7 @@ use crate::wait::wait_until;
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
 /// The folders and the levels of the data that no release has written.
-const UNRELEASED: [&str; 2] = ["level-3 3", "level-5 5"];
+const UNRELEASED: [&str; 3] = ["level-3 3", "level-5 5", "level-6 6"];
 /// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 /// These fields of an answer depend on the time of the request.

@@ -21,7 +21,7 @@ use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Presences;
+use super::{Presence, Presences};
 use crate::api::instances::connected::{CONNECT_WAIT, MAX_ATTEMPTS, try_port};
 use crate::api::instances::keeper::{self, Port};
 use crate::api::survey::clients::connections;
@@ -30,6 +30,7 @@ use crate::api::{Admitted, App, health_checks};
 use crate::model::address::with_port;
 use crate::model::check::Reason;
 use crate::model::clock::TICK_MS;
+use crate::model::maintenance::Endpoint;
 use crate::model::{InstanceKey, ServiceKey};
 use crate::registry::{Lookup, Service, Slot};
 
@@ -96,6 +97,7 @@ pub(super) async fn lacks(
     app: &App,
     admitted: &Admitted,
     found: &Presences,
+    endpoint: &Endpoint,
     waited_ms: u64,
 ) -> BTreeMap<ServiceKey, String> {
     let keys: Vec<_> = found.iter().flat_map(|(key, one)| one.slots.iter().map(|slot| slot.key(key))).collect();
@@ -104,9 +106,8 @@ pub(super) async fn lacks(
     for (member, sighting) in &survey.returns {
         sightings.entry(&sighting.key).or_default().push((&**member, sighting));
     }
-    let absent = found.iter().filter(|(_, one)| one.slots.is_empty());
-    let mut lacks: BTreeMap<_, _> =
-        absent.map(|(key, _)| (key.clone(), "no instance is registered".to_owned())).collect();
+    let missing = found.iter().filter_map(|(key, one)| Some((key.clone(), missing(one, endpoint)?)));
+    let mut lacks: BTreeMap<_, _> = missing.collect();
     let mut note = |key: &InstanceKey, lack: &str| {
         lacks.entry(key.service.clone()).or_insert_with(|| format!("{} {lack}", with_port(&key.ip, key.port)));
     };
@@ -126,6 +127,19 @@ pub(super) async fn lacks(
         }
     }
     lacks
+}
+
+/// Says which instances of a service have not registered. On a whole host, those are expected that were there when the
+/// maintenance began, unless a new port shows that the service changes its ports.
+fn missing(Presence { slots, maintenances, .. }: &Presence, endpoint: &Endpoint) -> Option<String> {
+    if slots.is_empty() {
+        return Some("no instance is registered".to_owned());
+    }
+    let former = maintenances.iter().flat_map(|(key, one)| one.ports.iter().chain(&key.endpoint.port));
+    let former: BTreeSet<_> = former.copied().filter(|port| endpoint.covers(&endpoint.host, *port)).collect();
+    let present: BTreeSet<_> = slots.iter().map(|slot| slot.port()).collect();
+    let port = former.difference(&present).next()?;
+    if present.is_subset(&former) { Some(format!("no instance is registered at port {port}")) } else { None }
 }
 
 /// Returns what an instance lacks, or else the port that is still to be tried. This node's sighting comes first.

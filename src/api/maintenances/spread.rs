@@ -1,13 +1,17 @@
 //! Finds out whether all subscribers of some services know that an address is offline, for `nacre offline --wait`.
 //!
 //! Each member reports on its own subscribers, and on those that it [had before its start](crate::api::former). A member
-//! that doesn't answer holds the wait up until its clients have had the time to move to another one.
+//! without a process holds the wait up until its clients have had the time to move. A silent one may be cut off with its
+//! clients, and so holds it up for good.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::absence;
 use crate::api::former::{self, RETURN_TIME};
+use crate::api::instances::lists;
 use crate::api::inventory::name_of;
 use crate::api::survey::{self, Gap, Question, Replies};
 use crate::api::{Admitted, App};
@@ -16,6 +20,7 @@ use crate::error::Result;
 use crate::model::maintenance::Endpoint;
 use crate::model::{ServiceKey, is_app_name};
 use crate::push::Recipient;
+use crate::registry::Service;
 use crate::wire::agent::ignores_empty_lists;
 use crate::wire::maintenance::Spread;
 
@@ -26,8 +31,10 @@ pub(crate) struct Progress {
     is_offered: bool,
     /// The number of subscribers that have a list without the address.
     informed: usize,
-    /// The other subscribers, and those that would ignore their empty list.
-    notable: Vec<Recipient>,
+    /// The other subscribers.
+    lacking: Vec<Recipient>,
+    /// The subscribers that are left without a usable instance, and whose libraries ignore that.
+    ignoring: Vec<Recipient>,
     /// The subscribers from before the start that are not back. `None` stands for unknown ones.
     awaited: Vec<Option<IpAddr>>,
 }
@@ -38,13 +45,25 @@ impl Progress {
         let is_offered = service
             .as_ref()
             .is_some_and(|service| service.any(|slot| endpoint.covers(slot.ip(), slot.port()) && slot.shown().enabled));
-        let is_empty = !service.is_some_and(|service| service.has_usable());
-        let mut notable = app.push.recipients(key);
-        let awaited = app.former.missing(former::of_service(key), notable.iter().map(|one| one.ip));
-        let informed = notable.iter().filter(|one| one.has_list).count();
-        notable.retain(|one| !one.has_list || (is_empty && ignores_empty_lists(&one.agent, one.is_connected)));
-        Self { service: key.clone(), is_offered, informed, notable, awaited }
+        let all = app.push.recipients(key);
+        let awaited = app.former.missing(former::of_service(key), all.iter().map(|one| one.ip));
+        let mut verdicts = HashMap::new();
+        let mut is_emptied = |clusters: &String| {
+            let judge = || service.as_ref().is_some_and(|service| has_lost_all(service, clusters, endpoint));
+            *verdicts.entry(clusters.clone()).or_insert_with(judge)
+        };
+        let heedless = all.iter().filter(|one| ignores_empty_lists(&one.agent, one.is_connected));
+        let ignoring = heedless.filter(|one| one.clusters.iter().any(&mut is_emptied)).cloned().collect();
+        let (informed, lacking): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| one.has_list);
+        Self { service: key.clone(), is_offered, informed: informed.len(), lacking, ignoring, awaited }
     }
+}
+
+/// Whether these clusters of a service have an instance at `endpoint`, and no usable one.
+fn has_lost_all(service: &Service, clusters: &str, endpoint: &Endpoint) -> bool {
+    let list = lists::list(service, clusters);
+    list.iter().any(|(slot, _)| endpoint.covers(slot.ip(), slot.port()))
+        && !list.iter().any(|(slot, _)| slot.is_usable())
 }
 
 /// Asks all members about the subscribers of `services`.
@@ -60,7 +79,7 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
     let survey = replies.join(app);
     let own = app.members.own().address();
     let mut spread = Spread::default();
-    for (member, Progress { service: key, is_offered, informed, notable, awaited }) in survey.withdrawals {
+    for (member, Progress { service: key, is_offered, informed, lacking, ignoring, awaited }) in survey.withdrawals {
         let service = name_of(&key);
         let node = if app.is_member() { format!("the member {member}") } else { "the node".to_owned() };
         // The API names subscribers only to users who may read the whole namespace.
@@ -71,16 +90,11 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
             (false, _) => "a subscriber".to_owned(),
         };
         spread.subscribers += informed;
-        for Recipient { ip, app: name, agent, has_list, is_connected } in notable {
-            let library = if agent.is_empty() || !may_name { String::new() } else { format!(" ({agent})") };
-            if !has_list {
-                spread.behind.push(format!("{}{library} lacks the new list of {service}", who(&name, ip)));
-            }
-            let is_empty = || !app.registry.find_service(&key).is_some_and(|service| service.has_usable());
-            if ignores_empty_lists(&agent, is_connected) && is_empty() {
-                spread.ignoring_empty_lists.push(who(&name, ip) + &library);
-            }
-        }
+        let name = |Recipient { ip, app: name, agent, .. }: &Recipient| {
+            if may_name && !agent.is_empty() { format!("{} ({agent})", who(name, *ip)) } else { who(name, *ip) }
+        };
+        spread.behind.extend(lacking.iter().map(|one| format!("{} lacks the new list of {service}", name(one))));
+        spread.ignoring_empty_lists.extend(ignoring.iter().map(name));
         spread.behind.extend(awaited.into_iter().map(|ip| match ip {
             Some(ip) => format!("{} has not subscribed to {service} again since {node} started", who("", ip)),
             None => format!("{node} has just started, and subscribers may be missing"),
@@ -92,7 +106,8 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
             }
         }
     }
-    for (member, _) in survey.gaps.iter().filter(|(member, gap)| *gap == Gap::Unsupported || !is_deserted(app, member))
+    for (member, _) in
+        survey.gaps.iter().filter(|(member, gap)| *gap == Gap::Unsupported || absence(app, member) < Some(RETURN_TIME))
     {
         spread.behind.push(format!("the member {member} doesn't name its subscribers"));
     }
@@ -101,10 +116,4 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
         sentences.dedup();
     }
     spread
-}
-
-/// Whether a member has been lost for so long that its clients have gone to the others.
-fn is_deserted(app: &App, member: &str) -> bool {
-    let lost = app.cluster.as_ref().and_then(|cluster| cluster.peers().links.lost_for(member));
-    lost.is_some_and(|time| time >= RETURN_TIME)
 }

@@ -178,9 +178,9 @@ pub(crate) struct ChangeFlags {
     /// End when all listeners have the new content, or name those that don't
     #[arg(long)]
     pub(crate) wait: bool,
-    /// How long --wait waits
-    #[arg(long, value_name = "SPAN", value_parser = span, default_value = "30s", requires = "wait")]
-    pub(crate) timeout: Duration,
+    /// How long --wait waits [default: 30s, and longer for the listeners of a node that has just started]
+    #[arg(long, value_name = "SPAN", value_parser = span, requires = "wait")]
+    pub(crate) timeout: Option<Duration>,
 }
 
 impl ConfigsFlags {

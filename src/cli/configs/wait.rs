@@ -12,6 +12,9 @@ use crate::model::is_app_name;
 use crate::wire::change_set::{Action, Audience, Listener, Plan};
 
 const PAUSE: Duration = Duration::from_millis(250);
+const USUAL_TIMEOUT: Duration = Duration::from_secs(30);
+/// A node stops missing its former listeners before this time has passed.
+const TIMEOUT_AFTER_START: Duration = Duration::from_secs(65);
 
 /// A key, and the address and the application of its listeners.
 type Place = (String, String, String);
@@ -33,14 +36,17 @@ impl<'s> Watch<'s> {
     }
 
     /// Returns the number of listeners that have their texts, and a sentence for each that doesn't after `timeout`.
-    pub(super) fn finish(&self, timeout: Duration) -> (usize, Vec<String>) {
-        let deadline = Instant::now() + timeout;
+    pub(super) fn finish(&self, timeout: Option<Duration>) -> (usize, Vec<String>) {
+        let began = Instant::now();
         loop {
-            let (count, behind) = match self.server.audience(&self.keys) {
+            let audience = self.server.audience(&self.keys);
+            let follows_start = audience.as_ref().is_ok_and(|audience| !audience.awaited.is_empty());
+            let timeout = timeout.unwrap_or(if follows_start { TIMEOUT_AFTER_START } else { USUAL_TIMEOUT });
+            let (count, behind) = match audience {
                 Ok(audience) => judge(&self.expected, audience),
                 Err(error) => (0, vec![format!("the listeners are not known: {error}")]),
             };
-            if behind.is_empty() || Instant::now() >= deadline {
+            if behind.is_empty() || began.elapsed() >= timeout {
                 return (count, behind);
             }
             std::thread::sleep(PAUSE);

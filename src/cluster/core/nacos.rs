@@ -530,8 +530,10 @@ impl Core {
 /// checksum is cached until the service changes.
 pub(super) fn checksum(service: &Service) -> Arc<str> {
     service.list_checksum(|view| {
-        let listed = view.instances();
-        let hosts: Vec<_> = listed.iter().filter(|(slot, _)| slot.is_ephemeral()).map(host).collect();
+        // Nacos members get the instances without maintenances.
+        let ephemeral = view.slots.iter().filter(|slot| slot.is_ephemeral());
+        let listed: Vec<_> = ephemeral.map(|slot| (slot.clone(), slot.instance())).collect();
+        let hosts: Vec<_> = listed.iter().map(host).collect();
         list_checksum(&hosts).into()
     })
 }

@@ -204,3 +204,45 @@ async fn online_waits_for_a_new_grpc_process_and_for_the_check_of_a_persistent_i
     command.await.unwrap().is(0, &["connected", "kept"]);
     assert_eq!([offered(&server, "connected").len(), offered(&server, "kept").len()], [1, 1]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscriber_of_one_cluster_is_named_if_it_ignores_its_empty_list() {
+    let (server, port) = Server::with_grpc(&[], "");
+    for (ip, cluster) in [("127.0.0.2", "east"), ("127.0.0.3", "west"), ("127.0.0.4", "west")] {
+        server.register("G@@a", ip, 80, &format!("{LASTING}&clusterName={cluster}"));
+    }
+    let mut client = Client::connect_as(port, "Nacos-Go-Client:v2.3.5").await;
+    let request = json!({"serviceName": "a", "groupName": "G", "subscribe": true, "clusters": "east"});
+    client.succeed("SubscribeServiceRequest", request).await;
+    assert_eq!(run(&server, "offline 127.0.0.3").is(0, &[]).err, "");
+    run_answering(&server, OFFLINE, &mut client).await.is(0, &["ignores empty lists"]);
+}
+
+#[test]
+fn two_deploys_until_restart_leave_an_instance() {
+    let server = Server::start(&[]);
+    let address = server.address();
+    for _ in 0..10 {
+        register_two(&server);
+        let deploy =
+            |ip| thread::spawn(move || at(address, &format!("offline {ip} --until-restart {SHORT_WAIT}")).code);
+        let codes = ["127.0.0.2", "127.0.0.3"].map(deploy).map(|one| one.join().unwrap());
+        assert!(codes.contains(&1), "{codes:?}");
+        assert_eq!(offered(&server, "a").len(), codes.iter().filter(|code| **code == 1).count());
+    }
+}
+
+#[test]
+fn online_expects_the_former_ports_of_a_machine_unless_the_service_has_a_new_one() {
+    let server = Server::start(&[]);
+    let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [first, second, third] = ports.each_ref().map(|port| port.local_addr().unwrap().port());
+    [first, second].into_iter().for_each(|port| server.register("G@@a", "127.0.0.1", port, "ephemeral=false"));
+    run(&server, "offline 127.0.0.1").is(0, &[]);
+    server.change("DELETE", &instance_target("G@@a", "127.0.0.1", second, "ephemeral=false"));
+    run(&server, "online 127.0.0.1 --wait --timeout 1s")
+        .is(1, &[&format!("no instance is registered at port {second}")]);
+    server.register("G@@a", "127.0.0.1", third, "ephemeral=false");
+    run(&server, "online 127.0.0.1 --wait").is(0, &[]);
+    assert_eq!(offered(&server, "a").len(), 2);
+}
