@@ -42,10 +42,17 @@ struct Silence {
     /// The number of this node, which their registrations name.
     node: Option<u32>,
     port: Port,
-    /// When the instance was last presumed dead, in ms. This is `None` again once the peers have been told.
-    presumed_ms: Option<u64>,
+    /// The latest command that presumes the instance dead. This is `None` again once the peers have been told.
+    attempt: Option<Attempt>,
     /// When the open port may be reported again, in ms.
     reopen_ms: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Attempt {
+    at_ms: u64,
+    /// The command has no effect if the slot has another time by then, as it has after the end of the connection.
+    last_beat_ms: u64,
 }
 
 /// The probes of one port.
@@ -102,7 +109,7 @@ impl Keeper {
             let Some(heard_ms) = latest_ms else { continue };
             let rhythm = holds.iter().map(|hold| hold.rhythm(&self.connections)).max().unwrap_or_default();
             let node = holds.first().and_then(|hold| node_of(&hold.sent));
-            let silence = Silence { heard_ms, rhythm, node, port: Port::Unknown, presumed_ms: None, reopen_ms: 0 };
+            let silence = Silence { heard_ms, rhythm, node, port: Port::Unknown, attempt: None, reopen_ms: 0 };
             self.silences.instances.insert(key.clone(), silence);
         }
     }
@@ -148,16 +155,16 @@ impl Keeper {
             return true;
         }
         if slot.for_clients().is_none() {
-            self.tasks.extend(silence.presumed_ms.take().map(|_| Task::Report(key.clone())));
+            self.tasks.extend(silence.attempt.take().map(|_| Task::Report(key.clone())));
             return true;
         }
-        if silence.presumed_ms.is_some_and(|at_ms| now_ms < at_ms + AGAIN_MS) {
+        let last_beat_ms = slot.last_beat_ms();
+        if silence.attempt.is_some_and(|last| last.last_beat_ms == last_beat_ms && now_ms < last.at_ms + AGAIN_MS) {
             return false;
         }
-        let last_beat_ms = slot.last_beat_ms();
         let signs = self.registry.signs(service, slot, now_ms);
         if self.registry.verdict(&signs, silence.case(self.silences.reading_since_ms), now_ms) == Life::Silent {
-            silence.presumed_ms = Some(now_ms);
+            silence.attempt = Some(Attempt { at_ms: now_ms, last_beat_ms });
             self.vacancies.entry(key.clone()).or_insert_with(|| Vacancy::of(slot));
             let presume = Command::Presume { key: key.clone(), last_beat_ms, cause: Presumption::Silence };
             self.tasks.push(Task::Run(presume.into()));

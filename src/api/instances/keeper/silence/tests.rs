@@ -104,6 +104,22 @@ fn the_port_and_the_rhythm_decide_when_callers_lose_a_silent_client() {
 }
 
 #[test]
+fn the_end_of_the_connection_does_not_delay_a_presumption_that_it_overtakes() {
+    let mut provider = Provider::new(Rhythm::Quick, None);
+    assert_eq!(provider.lost_within(24), None);
+    provider.now_ms = HEARD_MS + MAX_SILENCE_MS + 50;
+    let tasks = provider.keeper.tick(provider.now_ms, &Contacts::default(), &|_| HEARD_MS);
+    provider.keeper.close(1, provider.now_ms);
+    let commands: Vec<_> =
+        tasks.into_iter().filter_map(|task| if let Task::Run(it) = task { Some(*it) } else { None }).collect();
+    assert_eq!(commands.len(), SERVICES.len());
+    for command in commands {
+        direct::carry_out(&provider.keeper.registry, command, Stamp::default(), provider.now_ms).outcome.unwrap();
+    }
+    assert!(!provider.tick());
+}
+
+#[test]
 fn a_busy_process_gets_one_probe_for_each_silence() {
     let mut provider = Provider::new(Rhythm::Quick, Some(Port::Open));
     assert_eq!((provider.lost_within(20), provider.probes), (None, 1));
