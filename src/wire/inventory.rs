@@ -164,7 +164,7 @@ pub(crate) struct Service {
     pub(crate) subscribers: Option<Vec<Subscriber>>,
     /// The members that have not named their subscribers.
     pub(crate) missing_members: Vec<String>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) maintenances: Vec<Maintenance>,
 }
 
@@ -179,7 +179,7 @@ pub(crate) struct Instance {
     pub(crate) healthy: bool,
     pub(crate) enabled: bool,
     /// Whether a maintenance covers the instance, which is then not enabled either.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) maintenance: bool,
     pub(crate) weight: f64,
     pub(crate) metadata: BTreeMap<String, String>,

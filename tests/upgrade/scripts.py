@@ -568,15 +568,16 @@ def list_services_and_their_instances(desk):
     return [ask_as_json(desk, node, f"services {line}") for line in lines]
 
 
-@script(since=OF_0_7, remedies={OF_0_7: "--namespace public"})
+@script(since=OF_0_7, remedies={OF_0_7: "--until-restart --namespace public"})
 def take_instances_offline_for_a_deploy(desk):
     node = node_with_a_shop(desk)
-    public = " ".join(desk.remedy)
-    lines = ["offline 127.0.0.1:1 --group SHOP", f"offline 127.0.0.1:1 {public}", "offline 127.0.0.1 -n dev"]
-    lines.append(f"online 127.0.0.1 {public}")
+    lines = ["offline 127.0.0.1:1 --group SHOP", "offline 127.0.0.1:1", "offline 127.0.0.1 -n dev", "online 127.0.0.1"]
     seen = []
     for line in [*lines, "offline 127.0.0.1:3", "online 127.0.0.*"]:
-        seen += [line, ask_as_json(desk, node, line), sorted(host["port"] for host in node.hosts("orders"))]
+        until_restart = desk.remedy[:1] if line.startswith("offline") else []
+        public = [] if " -n " in line else desk.remedy[1:]
+        result = ask_as_json(desk, node, " ".join([line, *until_restart, *public]))
+        seen += [line, result, sorted(host["port"] for host in node.hosts("orders"))]
     return seen
 
 

@@ -153,15 +153,15 @@ impl<'c> Report<'c> {
         let (changed, unchanged) = self.sorted(after);
         let failed: Vec<_> =
             self.failed.values().map(|(one, reason)| json!({ "instance": one, "reason": reason })).collect();
-        let lists = [
-            ("changed", json!(changed)),
-            ("unchanged", json!(unchanged)),
-            ("failed", json!(failed)),
-            ("maintenances", json!(after.maintenances)),
-            ("otherNamespaces", json!(after.other_namespaces)),
-        ];
+        let mut lists = vec![("changed", json!(changed)), ("unchanged", json!(unchanged)), ("failed", json!(failed))];
+        if !after.maintenances.is_empty() {
+            lists.push(("maintenances", json!(after.maintenances)));
+        }
+        if self.client.has_other_namespaces(after) {
+            lists.push(("otherNamespaces", json!(after.other_namespaces)));
+        }
         if let Some(object) = fields.as_object_mut() {
-            object.extend(lists.map(|(name, list)| (name.to_owned(), list)));
+            object.extend(lists.into_iter().map(|(name, list)| (name.to_owned(), list)));
         }
         terminal::print(&terminal::json(&fields))
     }
