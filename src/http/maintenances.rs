@@ -60,7 +60,7 @@ pub(super) fn end(call: &Call<'_>) -> Result<Step> {
 /// Handles `POST /v1/maintenances/audience`: says whether the subscribers of the services in the body know that the
 /// address is offline.
 pub(super) fn audience(call: &Call<'_>) -> Result<Step> {
-    let names: Vec<Name> = parse(&call.body)?;
+    let names: Vec<Name> = parse(call.body)?;
     let services = names.iter().map(Name::key).collect();
     let endpoint = endpoint(call)?;
     call.change(|app, by| async move {
