@@ -14,8 +14,9 @@ pub mod api {
 /// Tokens, and the rights that routes need.
 pub mod auth {
     pub use crate::auth::access::{
-        ADMIN, Access, Action, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ACCOUNTS, READ_ALL,
-        READ_DOM, READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM, WRITE_SWITCHES,
+        ADMIN, Access, Action, EACH_SERVICE, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ,
+        READ_ACCOUNTS, READ_ALL, READ_DOM, READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM,
+        WRITE_SWITCHES,
     };
     pub use crate::auth::token::Tokens;
 }

@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use super::current::{self, Standing};
 use super::inventory::{self, name_of};
-use super::{Admitted, App, services};
-use crate::auth::access::{Names, READ, READ_GROUP, WRITE};
+use super::{Admitted, App};
+use crate::auth::access::{Names, READ, WRITE};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::Signature;
@@ -36,7 +36,7 @@ const MAX_OTHERS: usize = 8;
 /// A request whose guard fails looks at the instances again, at most this many times in all.
 const MAX_ATTEMPTS: usize = 3;
 
-/// The services that a request is about.
+/// The services that a request is about. The caller has been admitted to read them.
 #[derive(Clone)]
 pub(crate) enum Scope {
     Service(ServiceKey),
@@ -48,19 +48,6 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    /// The caller has to be able to read a named namespace or group wholly. Otherwise a part would pass for the whole.
-    fn admit(&self, app: &App, admitted: &Admitted) -> Result<()> {
-        inventory::check_loaded(app)?;
-        match self {
-            Self::Service(key) => Ok(admitted.require(app, READ, || Names::of(key))?),
-            Self::Group { namespace: None, .. } => Ok(()),
-            Self::Group { namespace: Some(namespace), group } => {
-                let group = group.as_deref().unwrap_or(services::EVERY_GROUP);
-                Ok(admitted.require(app, READ_GROUP, || Names::group(namespace, group))?)
-            }
-        }
-    }
-
     fn has(&self, key: &ServiceKey) -> bool {
         match self {
             Self::Service(own) => own == key,
@@ -140,7 +127,7 @@ impl Presence {
 
 /// Describes all that `scope` has at an address. This looks at every instance, so it is slow work.
 pub(crate) fn site(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Result<Site> {
-    scope.admit(app, admitted)?;
+    inventory::check_loaded(app)?;
     let may_serve = |member: &Member| absence(app, &member.address()).is_none();
     let is_stale = is_unsure(app, admitted) && app.members.others().iter().any(may_serve);
     let mut site = Site { is_stale, ..Site::default() };
@@ -203,7 +190,7 @@ pub(crate) async fn begin(
     if reason.chars().count() > MAX_REASON_CHARS {
         return Err(Error::Input(format!("a reason may have {MAX_REASON_CHARS} characters")));
     }
-    scope.admit(app, admitted)?;
+    inventory::check_loaded(app)?;
     let address = admitted.address().unwrap_or(Ipv4Addr::LOCALHOST.into());
     let by = Signature { time_us: crate::commit::date_us(), user: admitted.user().cloned(), address };
     for _ in 0..MAX_ATTEMPTS {
@@ -230,7 +217,7 @@ pub(crate) async fn end(
     (scope, endpoint): (Scope, Endpoint),
     waited_ms: Option<u64>,
 ) -> Result<Changed> {
-    scope.admit(app, admitted)?;
+    inventory::check_loaded(app)?;
     // A stale member would take a maintenance that it doesn't know for one that has ended.
     if waited_ms.is_none() && is_unsure(app, admitted) {
         return Err(admitted.standing().refusal());

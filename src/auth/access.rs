@@ -51,6 +51,9 @@ pub enum Access {
     PeerOrAdmin,
     /// The caller needs a permission for a configuration, whose resource is `NAMESPACE:GROUP:config/DATAID`.
     Configuration(Action),
+    /// The caller needs permission to read all of the [`Target::Scope`], so that no part passes for the whole. The
+    /// namespace `*` stands for what the caller may read. The use case checks the rights to each service that it finds.
+    EachService,
 }
 
 /// What a request does with a resource.
@@ -80,6 +83,8 @@ pub enum Target {
     /// All services of the namespace in the parameter `namespaceId`. Without that parameter, the request is about the
     /// services of all namespaces.
     Everything,
+    /// The service in the parameter `serviceName`, or else the group in `groupName`, or else the whole namespace.
+    Scope,
 }
 
 /// Everybody may use the route, even without a login.
@@ -106,6 +111,8 @@ pub const READ_NAMESPACE: Access = Access::Naming(Action::Read, Target::Namespac
 /// The user needs permission to read all services of the namespace in the request. If the request names no namespace,
 /// the user needs permission to read the services of all namespaces.
 pub const READ_ALL: Access = Access::Naming(Action::Read, Target::Everything);
+/// The user needs permission to read all that the request names, and to change each service that it changes.
+pub const EACH_SERVICE: Access = Access::EachService;
 /// The user needs permission to change the switches, which are settings for the whole cluster.
 pub const WRITE_SWITCHES: Access = Access::Fixed(Action::Write, "naming/switches");
 /// The user needs the admin role.
@@ -142,7 +149,7 @@ impl Access {
             return Err(Refusal::Forbidden("existing user".into()));
         }
         let (action, resource) = match self {
-            Access::LoggedIn if is_outsider_without_rights(settings, user) => {
+            Access::LoggedIn | Access::EachService if is_outsider_without_rights(settings, user) => {
                 return Err(Refusal::Forbidden("any permission".into()));
             }
             Access::Open | Access::LoggedIn | Access::Own => return Ok(()),
@@ -153,6 +160,10 @@ impl Access {
             }
             Access::Fixed(action, resource) => (action, Cow::Borrowed(resource)),
             Access::Naming(action, target) => (action, names(target).resource().ok_or(Refusal::Ambiguous)?.into()),
+            Access::EachService => match names(Target::Scope) {
+                Names { namespace: "*", .. } => return Ok(()),
+                names => (Action::Read, names.resource().ok_or(Refusal::Ambiguous)?.into()),
+            },
             Access::Configuration(action) => {
                 (action, names(Target::Service).resource_in(":config/").ok_or(Refusal::Ambiguous)?.into())
             }

@@ -12,7 +12,7 @@ use crate::wire::json;
 /// As the value of `namespaceId` or `groupName`, this stands for all.
 const ALL: &str = "*";
 
-/// Reads `serviceName`, or else `namespaceId` and `groupName`. Without a group, all groups are meant.
+/// Reads the same parameters as the check of the rights. Without a group, all groups are meant.
 fn scope(call: &Call<'_>) -> Result<Scope> {
     if call.params.given("serviceName").is_some() {
         return Ok(Scope::Service(call.service()?.key()));

@@ -20,6 +20,7 @@ fn right(route: &Route) -> String {
         Target::Group => "group",
         Target::Namespace => "namespace",
         Target::Everything => "everything",
+        Target::Scope => "scope",
     };
     match route.access {
         Access::Open => "open".into(),
@@ -27,6 +28,7 @@ fn right(route: &Route) -> String {
         // The use cases of configurations check the rights for each key.
         Access::LoggedIn if route.path.contains("/cs/") => "each key".into(),
         Access::Configuration(_) => "each key".into(),
+        Access::EachService => "each service".into(),
         Access::LoggedIn => "login".into(),
         Access::Own => "own account".into(),
         Access::Naming(action, names) => format!("{} {}", letter(action), target(names)),

@@ -27,9 +27,12 @@ impl Access {
             Access::Open | Access::OpenWithout(_) => false,
             Access::Naming(action, _) | Access::Fixed(action, _) | Access::Accounts(action) => action == Action::Write,
             Access::Configuration(action) => action == Action::Write,
-            Access::LoggedIn | Access::Own | Access::Admin | Access::Peer | Access::PeerOrAdmin => {
-                !matches!(*method, Method::GET | Method::HEAD)
-            }
+            Access::LoggedIn
+            | Access::EachService
+            | Access::Own
+            | Access::Admin
+            | Access::Peer
+            | Access::PeerOrAdmin => !matches!(*method, Method::GET | Method::HEAD),
         }
     }
 }
@@ -40,7 +43,10 @@ impl Target {
     pub(crate) fn names<'p>(self, params: &'p Params<'_>) -> Names<'p> {
         let namespace = namespace(params);
         let service = match self {
-            Target::Service => grouped_name(params),
+            Target::Scope if params.given("serviceName").is_none() => {
+                return Names::group(namespace, params.given("groupName").unwrap_or("*"));
+            }
+            Target::Service | Target::Scope => grouped_name(params),
             Target::Dom => grouped_dom(params),
             Target::Namespace => None,
             Target::Group => return Names::group(namespace, group(params)),

@@ -2,7 +2,7 @@
 
 use super::{Route, delete, get, post, put};
 use crate::auth::access::{
-    ADMIN, LOGGED_IN, OPEN, OWN, READ, READ_ACCOUNTS, READ_ALL, READ_GROUP, WRITE, WRITE_ACCOUNTS,
+    ADMIN, EACH_SERVICE, LOGGED_IN, OPEN, OWN, READ, READ_ACCOUNTS, READ_ALL, READ_GROUP, WRITE, WRITE_ACCOUNTS,
 };
 use crate::http::auth::{login::login, permissions, roles, session, users};
 use crate::http::console::{self, namespaces};
@@ -72,11 +72,10 @@ pub(super) fn commands() -> Vec<Route> {
         get("/v1/inventory/instances", inventory::instances, READ_GROUP).agreed_if_possible(),
         get("/v1/inventory/service", inventory::service, READ).agreed_if_possible(),
         get("/v1/inventory/near", inventory::near, LOGGED_IN),
-        // These use cases check the rights to each service that they find.
         get("/v1/maintenances", maintenances::list, LOGGED_IN).agreed_if_possible(),
-        post("/v1/maintenances", maintenances::begin, LOGGED_IN).agreed_if_possible(),
-        delete("/v1/maintenances", maintenances::end, LOGGED_IN).agreed_if_possible(),
-        get("/v1/maintenances/site", maintenances::site, LOGGED_IN).agreed_if_possible(),
+        post("/v1/maintenances", maintenances::begin, EACH_SERVICE).agreed_if_possible(),
+        delete("/v1/maintenances", maintenances::end, EACH_SERVICE).agreed_if_possible(),
+        get("/v1/maintenances/site", maintenances::site, EACH_SERVICE).agreed_if_possible(),
         post("/v1/maintenances/audience", maintenances::audience, LOGGED_IN).agreed_if_possible(),
     ]
 }

@@ -2,8 +2,8 @@
 //! the table of routes in the code, and a test fails for every route that is missing here.
 
 use nacre::internals::auth::{
-    ADMIN, Access, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ACCOUNTS, READ_ALL, READ_DOM,
-    READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM, WRITE_SWITCHES,
+    ADMIN, Access, EACH_SERVICE, LOGGED_IN, OPEN, OWN, PEER, PEER_OR_ADMIN, PUSH_STATE, READ, READ_ACCOUNTS, READ_ALL,
+    READ_DOM, READ_GROUP, READ_NAMESPACE, WRITE, WRITE_ACCOUNTS, WRITE_DOM, WRITE_SWITCHES,
 };
 use nacre::internals::http::{ROUTES, Route};
 
@@ -27,6 +27,10 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/v1/inventory/near", LOGGED_IN),
     ("GET", "/v1/inventory/service", READ),
     ("GET", "/v1/inventory/*", READ_GROUP),
+    // These two only tell of the services that the user may read.
+    ("GET", "/v1/maintenances", LOGGED_IN),
+    ("POST", "/v1/maintenances/audience", LOGGED_IN),
+    ("GET POST DELETE", "/v1/maintenances*", EACH_SERVICE),
     ("GET", "/v1/journal", LOGGED_IN),
     ("GET", "/v1/journal/instances", READ),
     ("DELETE", "/v1/journal/outage", WRITE),

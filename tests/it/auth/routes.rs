@@ -51,6 +51,10 @@ fn is_for_all_users(access: Access) -> bool {
     is_open(access) || matches!(access, Access::LoggedIn | Access::Own)
 }
 
+fn is_for_readers(access: Access) -> bool {
+    is_for_all_users(access) || matches!(access, Access::Naming(Action::Read, _) | Access::EachService)
+}
+
 fn callers(site: &Site) -> Vec<Caller> {
     let bearer = |token: &str| vec![("Authorization", format!("Bearer {token}"))];
     let caller = |name, headers, expected_refusal| Caller { name, headers, extra: "", expected_refusal };
@@ -79,16 +83,16 @@ fn callers(site: &Site) -> Vec<Caller> {
             refused_unless(is_for_all_users(access))
         }),
         caller("a reader", bearer(&site.user("reader", "pw", &[("dev:*:*", "r")])), |access| {
-            refused_unless(is_for_all_users(access) || matches!(access, Access::Naming(Action::Read, _)))
+            refused_unless(is_for_readers(access))
         }),
         caller("a reader of elsewhere", bearer(&site.user("other", "pw", &[("dev-2:*:*", "rw")])), |access| {
             refused_unless(is_for_all_users(access))
         }),
         caller("a writer", bearer(&site.user("writer", "pw", &[("dev:*:*", "rw")])), |access| {
-            refused_unless(is_for_all_users(access) || matches!(access, Access::Naming(..)))
+            refused_unless(is_for_readers(access) || matches!(access, Access::Naming(..)))
         }),
         caller("one with all permissions", bearer(&site.user("all", "pw", &[("*", "rw")])), |access| {
-            refused_unless(is_for_all_users(access) || matches!(access, Access::Naming(..) | Access::Fixed(..)))
+            refused_unless(is_for_readers(access) || matches!(access, Access::Naming(..) | Access::Fixed(..)))
         }),
         caller("the admin", bearer(&site.admin), |access| refused_unless(access != Access::Peer)),
         caller("a server", vec![("conformance-identity", "conformance-value".to_owned())], |_| None),

@@ -63,7 +63,7 @@ fn a_slip_gets_an_answer_that_leads_on() {
     }
     at(&server, "configs get G/a --group H").refuses(2, "doesn't agree with --group H");
     at(&server, "configs get a,b").refuses(2, "a,b: ");
-    for line in ["services", "status", "offline 127.0.0.2", "configs get a", "journal"] {
+    for line in ["services", "status", "configs get a", "journal"] {
         at(&server, &format!("{line} --namespace *")).refuses(2, "`*` is no namespace; name one of public");
     }
     at(&server, "offline 127.0.0.2:1").refuses(1, "but prod/DEFAULT_GROUP/orders has one; use --namespace prod");
