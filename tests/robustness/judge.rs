@@ -333,12 +333,11 @@ impl Trial<'_> {
             // A member may only learn of the new tenant after its start. The client's own one tells its peers the result.
             [self.node, sign.node].into_iter().any(|node| {
                 let timeline = &case.network.nodes[node];
-                let run = timeline.run_at(deed.known_from(node).min(read.to));
-                let is_unheard = run.from > sign.span.from;
+                let learning = Span::new(deed.span.from, deed.known_from(node).min(read.to));
+                let mut unheard = timeline.runs_in(learning).filter(|run| run.from > sign.span.from);
                 let has_waited = || timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS);
-                is_unheard
-                    && deed.span.from <= read.to
-                    && (has_waited() || self.may_have_moved(node, Span::new(run.from, read.to)))
+                deed.span.from <= read.to
+                    && unheard.any(|run| has_waited() || self.may_have_moved(node, Span::new(run.from, read.to)))
             })
         });
         if is_taken_over

@@ -173,6 +173,12 @@ impl<'h> Timeline<'h> {
         *self.runs.iter().rfind(|run| run.from <= at_ms).or(self.runs.first()).expect("a start")
     }
 
+    /// Returns the lives of the processes that were the latest ones at some time in `span`.
+    pub(crate) fn runs_in(&self, span: Span) -> impl Iterator<Item = &Span> {
+        let launches = self.run_at(span.from).from..=self.run_at(span.to).from;
+        self.runs.iter().filter(move |run| launches.contains(&run.from))
+    }
+
     /// Returns the time from which the node has been awake for `awake_ms` until `to`, or the launch of its process.
     pub(crate) fn back_from(&self, to: u64, awake_ms: u64) -> u64 {
         rewind(&self.awake, to, awake_ms).max(self.run_at(to).from)

@@ -1,6 +1,6 @@
 //! Tests the judge with histories of a cluster, as `verdicts` does for a single node.
 
-use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Update};
+use crate::history::Act::{Beat, Died, GuestLeaves, GuestStays, Put, Read, Remove, Takeover, Update};
 use crate::history::Answer::{Done, NotFound, Refused};
 use crate::history::Fault::{Cut, GoOnAlone, List, LoseFolder, Mend, Pause, Resume, Settled, Start};
 use crate::history::Kind::{Configuration, Persistent};
@@ -181,6 +181,17 @@ fn only_an_unhealthy_registration_may_leave_a_presumption() {
             history(BEATING, alive_s, &[(5, 1, KILL), (20, 1, Start)], &[(22, 1, Put(2, Done)), (23, 1, MISSING)]);
         restarted.subjects[0].is_healthy = is_healthy;
         assert_breaks(&restarted, rule);
+    }
+}
+
+#[test]
+fn a_second_restart_does_not_undo_a_takeover_that_needed_no_wait() {
+    let restarts = [(24, 0, KILL), (25, 0, Start), (28, 0, KILL), (29, 0, Start)];
+    for faults in [&restarts[..2], &restarts] {
+        let mut swapped = history(GRPC, 24, faults, &[(26, 1, Takeover(Done)), (30, 2, UNHEALTHY)]);
+        assert_breaks(&swapped, Some(NoGap));
+        swapped.subjects.extend(history(GRPC, 0, &[], &[(2, 0, Remove(Done)), (27, 1, Put(1, Done))]).subjects);
+        assert_breaks(&swapped, None);
     }
 }
 
