@@ -51,7 +51,7 @@ pub enum Access {
     PeerOrAdmin,
     /// The caller needs a permission for a configuration, whose resource is `NAMESPACE:GROUP:config/DATAID`.
     Configuration(Action),
-    /// The caller needs permission to read all of the [`Target::Scope`], so that no part passes for the whole. The
+    /// The caller needs permission to read all that the request names, so that no part passes for the whole. The
     /// namespace `*` stands for what the caller may read. The use case checks the rights to each service that it finds.
     EachService,
 }
