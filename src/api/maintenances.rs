@@ -36,7 +36,7 @@ const MAX_OTHERS: usize = 8;
 /// A request whose guard fails looks at the instances again, at most this many times in all.
 const MAX_ATTEMPTS: usize = 3;
 
-/// The services that a request is about. The caller has been admitted to read them.
+/// The services that a request is about. The route has checked that the caller may read the named ones.
 #[derive(Clone)]
 pub(crate) enum Scope {
     Service(ServiceKey),

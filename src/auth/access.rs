@@ -51,8 +51,9 @@ pub enum Access {
     PeerOrAdmin,
     /// The caller needs a permission for a configuration, whose resource is `NAMESPACE:GROUP:config/DATAID`.
     Configuration(Action),
-    /// The caller needs permission to read all that the request names, so that no part passes for the whole. The
-    /// namespace `*` stands for what the caller may read. The use case checks the rights to each service that it finds.
+    /// The caller needs permission to read the whole service, group or namespace that the request names. Otherwise
+    /// `offline` could report success and miss services that the caller can't see. With the namespace `*`, a login is
+    /// enough, and the request covers what the caller may read. The use case checks the right to change each service.
     EachService,
 }
 
@@ -111,7 +112,7 @@ pub const READ_NAMESPACE: Access = Access::Naming(Action::Read, Target::Namespac
 /// The user needs permission to read all services of the namespace in the request. If the request names no namespace,
 /// the user needs permission to read the services of all namespaces.
 pub const READ_ALL: Access = Access::Naming(Action::Read, Target::Everything);
-/// The user needs permission to read all that the request names, and to change each service that it changes.
+/// The user needs permission to read the service, group or namespace in the request, and to write each changed service.
 pub const EACH_SERVICE: Access = Access::EachService;
 /// The user needs permission to change the switches, which are settings for the whole cluster.
 pub const WRITE_SWITCHES: Access = Access::Fixed(Action::Write, "naming/switches");

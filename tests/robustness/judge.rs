@@ -333,6 +333,7 @@ impl Trial<'_> {
             // A member may only learn of the new tenant after its start. The client's own one tells its peers the result.
             [self.node, sign.node].into_iter().any(|node| {
                 let timeline = &case.network.nodes[node];
+                // The member may have learned of the takeover in any of its runs until it had to know.
                 let learning = Span::new(deed.span.from, deed.known_from(node).min(read.to));
                 let mut unheard = timeline.runs_in(learning).filter(|run| run.from > sign.span.from);
                 let has_waited = || timeline.may_time_out(Span::new(deed.span.from, read.to), TAKEOVER_MS);

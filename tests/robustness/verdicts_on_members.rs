@@ -190,6 +190,7 @@ fn a_second_restart_does_not_undo_a_takeover_that_needed_no_wait() {
     for faults in [&restarts[..2], &restarts] {
         let mut swapped = history(GRPC, 24, faults, &[(26, 1, Takeover(Done)), (30, 2, UNHEALTHY)]);
         assert_breaks(&swapped, Some(NoGap));
+        // The service registers a new address, which ends the wait.
         swapped.subjects.extend(history(GRPC, 0, &[], &[(2, 0, Remove(Done)), (27, 1, Put(1, Done))]).subjects);
         assert_breaks(&swapped, None);
     }
