@@ -10,7 +10,7 @@
 # also be set by environment variables. The node only starts if a setting says who may call it, such as
 # NACOS_CORE_AUTH_ENABLED=true, or NACRE_AUTH_ANONYMOUS_FROM with the networks that need no login.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 # The build has no git history, so only this argument lets the program name its commit.

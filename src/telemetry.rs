@@ -176,7 +176,7 @@ struct LocalTime;
 
 impl FormatTime for LocalTime {
     fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
-        let now = jiff::Zoned::now();
+        let now = jiff::ZonedDateTime::now();
         match now.offset() {
             jiff::tz::Offset::UTC => write!(out, "{:.6}", now.timestamp()),
             offset => write!(out, "{:.6}", now.timestamp().display_with_offset(offset)),
@@ -204,7 +204,7 @@ where
     N: for<'w> FormatFields<'w> + 'static,
 {
     fn format_event(&self, context: &FmtContext<'_, S, N>, mut out: Writer<'_>, event: &Event<'_>) -> fmt::Result {
-        let time = jiff::Zoned::now();
+        let time = jiff::ZonedDateTime::now();
         write!(out, "{} {} ", time.strftime("%Y-%m-%d %H:%M:%S,%3f"), event.metadata().level())?;
         context.format_fields(out.by_ref(), event)?;
         out.write_str("\n\n")

@@ -17,6 +17,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       # Only root can give each test a network of its own.
       - run: sudo --preserve-env env HOME="$HOME" PATH="$PATH" .ci/run

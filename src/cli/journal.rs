@@ -10,7 +10,7 @@ mod time;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 
 use crate::cli::journal::flags::JournalFlags;
 use crate::cli::terminal::escaped_json;
@@ -37,7 +37,7 @@ const KINDS_OF_DATA: [Kind; 4] = [Kind::Instance, Kind::Service, Kind::Configura
 /// # Errors
 /// [`Error::Input`] for wrong flags. Any other error means that the journal can't be read.
 pub(crate) fn run(flags: &JournalFlags, out: &mut dyn Write, remarks: &mut dyn Write) -> Result<Verdict> {
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let time = |flag, text: &Option<String>| text.as_deref().map(|text| time::parse(flag, text, &now)).transpose();
     let (group, name) = match flags.service.as_deref().and_then(|name| name.split_once(GROUP_SEPARATOR)) {
         Some((group, name)) => (Some(group), Some(name)),

@@ -59,7 +59,7 @@ pub(super) fn argument(name: &str) -> String {
 /// Formats a Unix time in ms in the zone of this machine.
 pub(super) fn time(ms: u64) -> String {
     let time = jiff::Timestamp::from_millisecond(ms.cast_signed()).unwrap_or_default();
-    time.to_zoned(jiff::tz::TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string()
+    time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 /// Returns a table with one line for each row. A cell that doesn't fit loses its middle.

@@ -41,7 +41,7 @@ fn or_reason<T>(read: Result<T>, draw: impl FnOnce(T) -> Markup) -> Markup {
 /// Draws a field for a moment. The script converts it between the time zone of the browser and Unix ms.
 fn time_field(label: &str, name: &str, at_ms: Option<u64>) -> Markup {
     let at = at_ms.and_then(|ms| Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok());
-    let value = at.map(|at| at.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S").to_string());
+    let value = at.map(|at| at.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S").to_string());
     html! { label.moment { small { (label) } input type="datetime-local" step="1" name=(name) value=[value] data-ms=[at_ms]; } }
 }
 

@@ -166,7 +166,7 @@ pub(super) const DATE_AND_TIME: &str = "%Y-%m-%d %H:%M:%S";
 /// `console.js` converts both from the time zone of the node to that of the browser.
 pub(super) fn time(at_ms: u64, format: &str) -> Markup {
     let at = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
-    let at = at.to_zoned(TimeZone::system());
+    let at = at.to_zoned_datetime(TimeZone::system());
     html! {
         time datetime=(at.strftime("%Y-%m-%dT%H:%M:%S%.3f%:z")) data-format=(format) title=(at.strftime(DATE_AND_TIME)) { (at.strftime(format)) }
     }

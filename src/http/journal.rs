@@ -28,7 +28,8 @@ fn number<T: FromStr>(params: &Params<'_>, name: &str, meaning: &str) -> Result<
 /// Reads a Unix time in ms, or a date with a time of day. Without a zone, that is in the one of this node.
 pub(crate) fn time(params: &Params<'_>, name: &str) -> Result<Option<u64>> {
     let written = params.given(name).filter(|text| text.contains(':')).and_then(|text| {
-        let local = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::system()).ok().map(|time| time.timestamp());
+        let local =
+            || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok().map(|time| time.timestamp());
         u64::try_from(text.parse::<Timestamp>().ok().or_else(local)?.as_millisecond()).ok()
     });
     written

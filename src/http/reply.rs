@@ -429,7 +429,7 @@ impl Reply {
 
     fn framework_error(status: StatusCode, message: &str, path: &str) -> Self {
         let body = ErrorBody {
-            timestamp: jiff::Zoned::now().strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string(),
+            timestamp: jiff::ZonedDateTime::now().strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string(),
             status: status.as_u16(),
             error: status.canonical_reason().unwrap_or_default(),
             message,

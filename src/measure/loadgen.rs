@@ -104,7 +104,7 @@ async fn is_nacre(connection: &mut Connection) -> bool {
 
 /// Returns the local time in the format of RFC 3339, such as `2026-01-31T12:00:00+01:00`.
 pub(super) fn now() -> String {
-    jiff::Zoned::now().strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
+    jiff::ZonedDateTime::now().strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
 }
 
 /// Returns the number of processor cores that this process may use.

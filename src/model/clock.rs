@@ -93,7 +93,7 @@ impl ClusterClock {
     pub fn stamp(&self, steady_us: u64) -> Stamp {
         let now_us = self.now_us(steady_us);
         let later = |last_us: u64| Some(now_us.max(last_us.saturating_add(1)));
-        let last_us = self.last_us.fetch_update(Ordering::Relaxed, Ordering::Relaxed, later);
+        let last_us = self.last_us.try_update(Ordering::Relaxed, Ordering::Relaxed, later);
         let last_us = last_us.unwrap_or_default();
         Stamp { time_us: now_us.max(last_us.saturating_add(1)), node: self.node }
     }

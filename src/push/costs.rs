@@ -72,7 +72,7 @@ impl Periods {
 /// Returns the date at `wall_ms` (Unix ms) in the time zone `zone`.
 pub(crate) fn date(wall_ms: u64, zone: &TimeZone) -> Date {
     let at = i64::try_from(wall_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    at.unwrap_or_default().to_zoned(zone.clone()).date()
+    at.unwrap_or_default().to_zoned_datetime(zone.clone()).date()
 }
 
 #[cfg(test)]

@@ -380,7 +380,7 @@ impl Service {
     /// clock for heartbeats stood still meanwhile. So these times look too recent and are moved back by `lost_ms`.
     pub(super) fn set_back(&self, lost_ms: u64) {
         let earlier = |equal_ms: u64| Some(equal_ms.saturating_sub(lost_ms));
-        let _ = self.equal_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, earlier);
+        let _ = self.equal_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, earlier);
         self.state.read().slots.iter().for_each(|slot| slot.set_back(lost_ms));
     }
 

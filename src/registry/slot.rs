@@ -419,7 +419,7 @@ impl Slot {
     /// Changes `last_beat` atomically and returns its previous value as `Ok`. If `change` returns `None`, nothing
     /// changes, and the current value is returned as `Err`.
     fn update(&self, change: impl Fn(u64) -> Option<u64>) -> Result<u64, u64> {
-        self.last_beat.fetch_update(Ordering::Relaxed, Ordering::Relaxed, change)
+        self.last_beat.try_update(Ordering::Relaxed, Ordering::Relaxed, change)
     }
 
     /// Time of the last heartbeat, or 0 if there was none since the start.

@@ -124,7 +124,7 @@ impl LineStart {
 }
 
 fn line_start(peer: IpAddr, second: i64, zone: TimeZone) -> String {
-    let time = Timestamp::from_second(second).unwrap_or_default().to_zoned(zone);
+    let time = Timestamp::from_second(second).unwrap_or_default().to_zoned_datetime(zone);
     format!("{} - - [{}] \"", peer.to_canonical(), time.strftime("%d/%b/%Y:%H:%M:%S %z"))
 }
 

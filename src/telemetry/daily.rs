@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::civil::Date;
 use parking_lot::Mutex;
 
@@ -50,7 +50,7 @@ impl DailyCounter {
     pub(crate) fn today(&self) -> u64 {
         // The total is read under the lock, so that it is never less than the last one.
         let mut today = self.today.lock();
-        today.count(Zoned::now().date(), self.total())
+        today.count(ZonedDateTime::now().date(), self.total())
     }
 }
 

@@ -169,7 +169,7 @@ impl RollingLog {
 /// Returns the local day on which a file was last written.
 fn last_written(metadata: &Metadata) -> Option<Date> {
     let written = Timestamp::try_from(metadata.modified().ok()?).ok()?;
-    Some(written.to_zoned(TimeZone::system()).date())
+    Some(written.to_zoned_datetime(TimeZone::system()).date())
 }
 
 #[cfg(test)]
@@ -194,8 +194,13 @@ mod tests {
 
     /// Changes the file's time, as if it had last been written at noon of the day `written`.
     fn date_back(path: &Path, written: Date) {
-        let noon = written.at(12, 0, 0, 0).to_zoned(TimeZone::system()).unwrap();
-        File::options().append(true).open(path).unwrap().set_modified(SystemTime::from(noon.timestamp())).unwrap();
+        let noon = written.at(12, 0, 0, 0).to_zoned_datetime(TimeZone::system()).unwrap();
+        File::options()
+            .append(true)
+            .open(path)
+            .unwrap()
+            .set_modified(SystemTime::try_from(noon.timestamp()).unwrap())
+            .unwrap();
     }
 
     #[test]
@@ -203,7 +208,7 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let dir = home.path().join("logs");
         let log = RollingLog::new(&dir, "nacos", SMALL);
-        let today = jiff::Zoned::now().date();
+        let today = jiff::ZonedDateTime::now().date();
         for line in ["one\n", "two\n", "three\n", "longer than a file\n", "x\n", "y\n"] {
             log.append(line.as_bytes(), today).unwrap();
         }
@@ -228,7 +233,7 @@ mod tests {
             fs::write(dir.join(old), "old\n").unwrap();
         }
         let log = RollingLog::new(dir, "nacos", limits);
-        log.append(b"1\n", jiff::Zoned::now().date()).unwrap();
+        log.append(b"1\n", jiff::ZonedDateTime::now().date()).unwrap();
         date_back(&dir.join("nacos.log"), day("2026-11-21"));
         log.append(b"2\n", day("2026-11-22")).unwrap();
         assert_eq!(names(dir), ["nacos.log", "nacos.log.2026-11-20.0", "nacos.log.2026-11-21.0"]);
@@ -281,7 +286,7 @@ mod tests {
     #[test]
     fn a_file_that_was_moved_away_is_created_again() {
         let home = tempfile::tempdir().unwrap();
-        let (log, today) = (RollingLog::new(home.path(), "nacos", LARGE), jiff::Zoned::now().date());
+        let (log, today) = (RollingLog::new(home.path(), "nacos", LARGE), jiff::ZonedDateTime::now().date());
         let path = home.path().join("nacos.log");
         log.append(b"a\n", today).unwrap();
         log.append(b"b\n", today).unwrap();

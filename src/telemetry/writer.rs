@@ -191,7 +191,7 @@ impl Write for LogWriter {
     /// Appends the collected lines to their log files. `tracing_appender` calls this function when no more lines are in
     /// the queue.
     fn flush(&mut self) -> io::Result<()> {
-        let today = jiff::Zoned::now().date();
+        let today = jiff::ZonedDateTime::now().date();
         if self.cleaned.replace(today) != Some(today) {
             let logs = &self.logs;
             self.disk.attempt(|| logs.iter().try_for_each(|waiting| waiting.log.delete_old_files(today)));
@@ -207,7 +207,7 @@ impl WaitingLines {
         if self.bytes.is_empty() {
             return;
         }
-        let today = jiff::Zoned::now().date();
+        let today = jiff::ZonedDateTime::now().date();
         if !disk.attempt(|| self.log.append(&self.bytes, today)) {
             disk.lost.fetch_add(self.count, Ordering::Relaxed);
         }
@@ -272,7 +272,7 @@ mod tests {
         writer.flush().unwrap();
         let read = |name: &str| fs::read_to_string(settings.dir.join(name)).unwrap();
         assert_eq!(read("nacos.log"), "a\nc\n");
-        assert_eq!(read(&format!("access_log.{}.log", jiff::Zoned::now().date())), "b\n");
+        assert_eq!(read(&format!("access_log.{}.log", jiff::ZonedDateTime::now().date())), "b\n");
         assert_eq!(fs::read_dir(&settings.dir).unwrap().count(), 2);
     }
 

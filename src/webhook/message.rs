@@ -163,7 +163,7 @@ fn text(Notification { node, entries, telling, labels }: &Notification, link: Op
             i64::try_from(entry.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
         let line = format!(
             "\n{} {}",
-            time.to_zoned(TimeZone::system()).strftime("%m-%d %H:%M:%S %Z"),
+            time.to_zoned_datetime(TimeZone::system()).strftime("%m-%d %H:%M:%S %Z"),
             harmless(&entry.to_string())
         );
         if text.len() + line.len() + link.len() > MAX_TEXT_BYTES {

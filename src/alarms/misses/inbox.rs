@@ -145,7 +145,7 @@ impl Forms {
             let next =
                 |old: u32| Some(if old >> 2 == value >> 2 { old | value } else { value }).filter(|new| *new != old);
             // The error says that there was nothing to change.
-            let _ = place.fetch_update(Relaxed, Relaxed, next);
+            let _ = place.try_update(Relaxed, Relaxed, next);
         }
     }
 

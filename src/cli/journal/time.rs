@@ -2,7 +2,7 @@
 
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 
 use crate::error::{Error, Result};
 
@@ -10,14 +10,14 @@ use crate::error::{Error, Result};
 const LEAST_UNIX_MS: i64 = 100_000_000_000;
 
 /// Returns the Unix time in ms that the value of a `flag` names.
-pub(super) fn parse(flag: &str, text: &str, now: &Zoned) -> Result<u64> {
+pub(super) fn parse(flag: &str, text: &str, now: &ZonedDateTime) -> Result<u64> {
     let ms = timestamp(text.trim(), now).and_then(|time| u64::try_from(time.as_millisecond()).ok());
     ms.ok_or_else(|| {
         Error::Input(format!("{flag} {text}: must be a time such as \"2026-12-26 03:12\", 03:12, -2h or now"))
     })
 }
 
-fn timestamp(text: &str, now: &Zoned) -> Option<Timestamp> {
+fn timestamp(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     if text == "now" {
         return Some(now.timestamp());
     }
@@ -29,7 +29,7 @@ fn timestamp(text: &str, now: &Zoned) -> Option<Timestamp> {
         return Some(time);
     }
     let zoned = if let Ok(time) = text.parse::<DateTime>() {
-        time.to_zoned(now.time_zone().clone()).ok()?
+        time.to_zoned_datetime(now.time_zone().clone()).ok()?
     } else if let Ok(time) = text.parse::<Time>().or_else(|_| format!("0{text}").parse()) {
         // A time of day is the last one that has passed.
         let today = now.with().time(time).build().ok()?;
@@ -44,7 +44,7 @@ fn timestamp(text: &str, now: &Zoned) -> Option<Timestamp> {
 /// Formats a Unix time in ms, so that `--at` takes it.
 pub(super) fn shown(ms: u64) -> String {
     let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
-    time.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
+    time.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 
 #[cfg(test)]
@@ -53,7 +53,10 @@ mod tests {
 
     #[test]
     fn a_time_can_be_written_in_the_usual_ways() {
-        let now = "2026-12-26T04:00:00Z".parse::<Timestamp>().unwrap().to_zoned(TimeZone::fixed(jiff::tz::offset(8)));
+        let now = "2026-12-26T04:00:00Z"
+            .parse::<Timestamp>()
+            .unwrap()
+            .to_zoned_datetime(TimeZone::fixed(jiff::tz::offset(8)));
         let cases = [
             ("now", Some("2026-12-26T04:00:00Z")),
             ("-2h", Some("2026-12-26T02:00:00Z")),

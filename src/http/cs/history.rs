@@ -104,7 +104,7 @@ fn entry<'a>(form: Form, key: &'a Key, number: u64, revision: &'a Revision, text
         return Entry::Since3x(if form.has_numeric_ids { entry.with_numeric_id(number) } else { entry });
     }
     let time = Timestamp::from_millisecond(revision.by.time_ms().cast_signed()).unwrap_or_default();
-    let time = time.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
+    let time = time.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
     Entry::Before3x(HistoryEntry::of(form.api, key, (number, revision), text, time))
 }
 

@@ -79,7 +79,7 @@ pub(in crate::http) fn export_chosen(
         } else {
             search::by_ids(app, admitted, Action::Read, only.as_deref(), ids.into_iter())?.into_values().collect()
         };
-        let name = jiff::Zoned::now().strftime("nacos_config_export_%Y%m%d%H%M%S.zip").to_string();
+        let name = jiff::ZonedDateTime::now().strftime("nacos_config_export_%Y%m%d%H%M%S.zip").to_string();
         Ok(Step::Answer(Reply::archive(&name, transfer::export(app, &found, is_newer_form)?)))
     })
 }

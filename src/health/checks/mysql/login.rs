@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use mysql_common::auth::plugins::{AuthProc, ChallengeResponsePlugin as _, Context};
 use mysql_common::collations::CollationId;
 use mysql_common::constants::CapabilityFlags as Can;
 use mysql_common::io::ParseBuf;
@@ -13,19 +14,12 @@ use super::connection::{Connection, Fault, MAX_PACKET, OK, encoded};
 const MORE: u8 = 1;
 /// The first byte of a packet that asks for another login method.
 const SWITCH: u8 = 0xfe;
-/// In `caching_sha2_password`, the client asks for the server's public key with this byte.
-const SEND_KEY: u8 = 2;
-/// In the same method, the server says whether the hash was enough.
-const HASH_IS_KNOWN: u8 = 3;
-const SEND_PASSWORD: u8 = 4;
+/// The methods of MySQL use this many bytes of a nonce.
+const NONCE_BYTES: usize = 20;
 /// The code by which MySQL says that a client lacks the login method.
 const UNSUPPORTED_METHOD: u16 = 1251;
-/// A server may ask for this many rounds of hashing. More would hold up all other checks.
-const MAX_ROUNDS: u32 = 8_192;
-/// A server's public key has at most this many bytes, for the same reason.
+/// A server's public key has at most this many bytes. A larger one would hold up all other checks.
 const MAX_KEY_BYTES: usize = 1_024;
-/// The usual key of 2,048 bits encrypts this many bytes. The library panics at more.
-const MAX_SEALED_BYTES: usize = 214;
 
 /// A user of one server.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -54,13 +48,14 @@ pub(super) async fn run(mut connection: Connection, account: &Account, tries_tls
     }
     let is_sha2 = greeting.auth_plugin() == Some(AuthPlugin::CachingSha2Password);
     let method = if is_sha2 { AuthPlugin::CachingSha2Password } else { AuthPlugin::MysqlNativePassword };
-    let challenge = Challenge { method, nonce: greeting.nonce(), password: &account.password };
+    let proof = Proof { password: &account.password, nonce: greeting.nonce(), is_encrypted: connection.is_encrypted };
+    let (challenge, answer) = Challenge::begin(&method, proof)?;
     let response = HandshakeResponse::new(
-        Some(challenge.proof()),
+        Some(answer),
         greeting.server_version_parsed().unwrap_or_default(),
         Some(account.user.as_bytes()),
         None::<&[u8]>,
-        Some(challenge.method.clone()),
+        Some(method),
         shared,
         None,
         MAX_PACKET,
@@ -72,41 +67,76 @@ pub(super) async fn run(mut connection: Connection, account: &Account, tries_tls
 
 /// The way in which the server wants the password to be proven.
 struct Challenge<'a> {
-    method: AuthPlugin<'static>,
-    nonce: Vec<u8>,
-    password: &'a str,
+    method: AuthProc,
+    proof: Proof<'a>,
 }
 
-impl Challenge<'_> {
-    fn proof(&self) -> Vec<u8> {
-        self.method.gen_data(Some(self.password), &self.nonce).map(|proof| proof.to_vec()).unwrap_or_default()
+/// What a login method needs for its answers.
+#[derive(Clone)]
+struct Proof<'a> {
+    password: &'a str,
+    nonce: Vec<u8>,
+    is_encrypted: bool,
+}
+
+impl Context for Proof<'_> {
+    fn pass(&self) -> &[u8] {
+        self.password.as_bytes()
+    }
+
+    fn is_ipc_transport(&self) -> bool {
+        false
+    }
+
+    fn is_tls_transport(&self) -> bool {
+        self.is_encrypted
+    }
+
+    fn scramble(&self) -> &[u8] {
+        &self.nonce
+    }
+
+    fn server_key_pem(&self) -> Option<&[u8]> {
+        None
+    }
+}
+
+impl<'a> Challenge<'a> {
+    /// Begins a login with `method`, and returns its first answer too. Methods that reveal the password are refused.
+    fn begin(method: &AuthPlugin<'_>, mut proof: Proof<'a>) -> Result<(Self, Vec<u8>), Fault> {
+        match method {
+            AuthPlugin::MysqlNativePassword | AuthPlugin::CachingSha2Password => proof.nonce.truncate(NONCE_BYTES),
+            AuthPlugin::Ed25519 | AuthPlugin::Parsec => {}
+            _ => return Err(Fault::Server(UNSUPPORTED_METHOD)),
+        }
+        let nonce = proof.nonce.clone();
+        let mut challenge = Self { method: AuthProc::init(method).map_err(|_| Fault::Unreadable)?, proof };
+        let answer = challenge.answer(&nonce)?.unwrap_or_default();
+        Ok((challenge, answer))
+    }
+
+    fn answer(&mut self, data: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        match self.method.run(self.proof.clone(), data) {
+            Ok(response) => Ok(response.data().map(<[u8]>::to_vec)),
+            // The library refuses so many rounds of hashing that they would hold up all other checks.
+            Err(_) if matches!(self.method, AuthProc::Parsec(_)) => Err(Fault::Server(UNSUPPORTED_METHOD)),
+            Err(_) => Err(Fault::Unreadable),
+        }
     }
 
     /// Answers the server until it accepts or refuses the login.
     async fn finish(mut self, connection: &mut Connection) -> Result<(), Fault> {
-        use AuthPlugin::{CachingSha2Password as Sha2, MariadbParsec};
-        let whole = [self.password.as_bytes(), &[0]].concat();
         loop {
             let answer = match (&*connection.receive().await?, &self.method) {
                 ([OK, ..], _) => return Ok(()),
-                ([SWITCH, request @ ..], _) => self.switch(request)?,
-                ([MORE, HASH_IS_KNOWN], Sha2) => continue,
-                ([MORE, SEND_PASSWORD], Sha2) if connection.is_encrypted => whole.clone(),
-                ([MORE, SEND_PASSWORD], Sha2) => vec![SEND_KEY],
-                ([MORE, key @ ..], Sha2) if key.len() <= MAX_KEY_BYTES && whole.len() <= MAX_SEALED_BYTES => {
-                    let masked: Vec<u8> = whole.iter().zip(self.nonce.iter().cycle()).map(|(a, b)| a ^ b).collect();
-                    mysql_common::crypto::encrypt(&masked, key)
-                }
-                ([MORE, salt @ ..] | salt, MariadbParsec { .. }) => {
-                    self.method.read_add_data(salt).ok_or(Fault::Unreadable)?;
-                    if matches!(self.method, MariadbParsec { iterations, .. } if iterations > MAX_ROUNDS) {
-                        return Err(Fault::Server(UNSUPPORTED_METHOD));
-                    }
-                    self.proof()
-                }
+                ([SWITCH, request @ ..], _) => Some(self.switch(request)?),
+                ([MORE, data @ ..], _) if data.len() <= MAX_KEY_BYTES => self.answer(data)?,
+                (salt, AuthProc::Parsec(_)) => self.answer(salt)?,
                 _ => return Err(Fault::Unreadable),
             };
-            connection.send(&answer).await?;
+            if let Some(answer) = answer {
+                connection.send(&answer).await?;
+            }
             // Proofs take time, and the time limit can only act between them.
             tokio::task::yield_now().await;
         }
@@ -116,15 +146,10 @@ impl Challenge<'_> {
     fn switch(&mut self, request: &[u8]) -> Result<Vec<u8>, Fault> {
         // The library's parser drops a final zero, which one in 256 nonces of MariaDB's methods has by chance.
         let mut parts = request.splitn(2, |byte| *byte == 0);
-        self.method = AuthPlugin::from_bytes(parts.next().unwrap_or_default()).into_owned();
-        self.nonce = parts.next().unwrap_or_default().to_vec();
-        match self.method {
-            AuthPlugin::MysqlNativePassword | AuthPlugin::CachingSha2Password => self.nonce.truncate(20),
-            AuthPlugin::Ed25519 => {}
-            // An empty packet asks for the salt.
-            AuthPlugin::MariadbParsec { .. } => return Ok(Vec::new()),
-            _ => return Err(Fault::Server(UNSUPPORTED_METHOD)),
-        }
-        Ok(self.proof())
+        let method = AuthPlugin::from_bytes(parts.next().unwrap_or_default());
+        let nonce = parts.next().unwrap_or_default().to_vec();
+        let (challenge, answer) = Self::begin(&method, Proof { nonce, ..self.proof.clone() })?;
+        *self = challenge;
+        Ok(answer)
     }
 }

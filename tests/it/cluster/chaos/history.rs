@@ -163,7 +163,7 @@ fn explain(mut operations: Vec<Operation<Register>>) -> Option<Vec<String>> {
     });
     let time = |nanoseconds: i64| {
         let time = Timestamp::from_nanosecond(nanoseconds.into()).expect("a time");
-        time.to_zoned(jiff::tz::TimeZone::system()).strftime("%T%.3f").to_string()
+        time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%T%.3f").to_string()
     };
     let describe = |Operation { call_time, return_time, op: (kind, text), metadata, .. }: &Operation<Register>| {
         let member = metadata.expect("a member");

@@ -98,7 +98,7 @@ pub(super) struct Record {
 }
 
 fn time_of_day() -> String {
-    jiff::Zoned::now().strftime("%T%.3f").to_string()
+    jiff::ZonedDateTime::now().strftime("%T%.3f").to_string()
 }
 
 impl Record {
