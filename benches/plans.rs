@@ -1,4 +1,4 @@
-//! Measures how the time of `nacre configs` grows with the number of texts.
+//! Measures how the time of `nacre configs` grows with the number of texts, and how long a new value takes for many.
 //!
 //! ```text
 //! cargo bench --bench plans
@@ -23,20 +23,30 @@ use server::Server;
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_nacre");
+/// A text of 1 KB has this many lines.
+const LINES: usize = 40;
 const STEPS: [&str; 4] = ["plan, all new", "plan, none changed", "plan, all changed", "apply, all changed"];
 
-/// Returns how long a command takes, which must end with `code`.
+/// Returns how long `nacre configs` takes, which must end with `code`.
 fn time(node: &Server, arguments: &[&str], code: i32) -> Result<Duration> {
+    time_of(node, &[&["configs", "--yes"], arguments].concat(), code)
+}
+
+fn time_of(node: &Server, arguments: &[&str], code: i32) -> Result<Duration> {
     let (address, began) = (node.address().to_string(), Instant::now());
-    let done = Command::new(PROGRAM).args(["configs", "--yes", "--server", &address]).args(arguments).output()?;
+    let done = Command::new(PROGRAM).args(arguments).args(["--server", &address]).output()?;
     if done.status.code() == Some(code) { Ok(began.elapsed()) } else { Err(String::from_utf8(done.stderr)?.into()) }
 }
 
 /// Writes texts of about 1 KB, which differ from those of another `version` in one line.
 fn write(folder: &Path, count: usize, version: usize) -> Result<()> {
+    write_lines(folder, count, LINES, &version.to_string())
+}
+
+fn write_lines(folder: &Path, count: usize, lines: usize, version: &str) -> Result<()> {
     fs::create_dir_all(folder.join("DEFAULT_GROUP"))?;
     for number in 0..count {
-        let lines: String = (0..40).map(|line| format!("setting-{line}: value-{number}\n")).collect();
+        let lines: String = (0..lines).map(|line| format!("setting-{line}: value-{number}\n")).collect();
         fs::write(folder.join(format!("DEFAULT_GROUP/service-{number}.yaml")), format!("{lines}version: {version}\n"))?;
     }
     Ok(())
@@ -61,6 +71,24 @@ fn measure(count: usize, rounds: usize) -> Result<[Duration; 4]> {
     Ok([new, unchanged, plan(1)?, time(&node, &["apply", &source], 0)?])
 }
 
+/// Returns the time of an apply that changes one line in each text, and the median time of a new value in that line.
+fn measure_value(count: usize, lines: usize, rounds: usize) -> Result<[Duration; 2]> {
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let (mut node, folder) = (Server::stopped_in(scratch.path(), &[], |_| {}), scratch.path().join("texts"));
+    node.restart();
+    let apply = |version| {
+        write_lines(&folder, count, lines, version).and_then(|()| time(&node, &["apply", &folder.to_string_lossy()], 0))
+    };
+    let set = |round: usize| time_of(&node, &["values", "set", "version", &round.to_string()], 0);
+    apply("1")?;
+    let baseline = apply("2")?;
+    set(0)?;
+    apply("${nacre.value.version}")?;
+    let mut times = (1..=rounds).map(set).collect::<Result<Vec<_>>>()?;
+    times.sort();
+    Ok([baseline, times.get(rounds / 2).copied().unwrap_or_default()])
+}
+
 fn main() -> Result<()> {
     let has = |flag| std::env::args().any(|argument| argument == flag);
     // Test runners call every test program with `--list`. This one has no tests to list.
@@ -72,6 +100,11 @@ fn main() -> Result<()> {
     println!("{:20} {few:>10} {:>10}  ratio", "texts", 10 * few);
     for (step, (small, large)) in STEPS.iter().zip(small.into_iter().zip(large)) {
         println!("{step:20} {small:>10.0?} {large:>10.0?}  {:5.1}", large.div_duration_f64(small));
+    }
+    println!("\n{:20} {:>10} {:>10}", format!("{} texts of", few / 2), "apply", "new value");
+    for kilobytes in [1, 10] {
+        let [apply, value] = measure_value(few / 2, kilobytes * LINES, rounds)?;
+        println!("{:20} {apply:>10.0?} {value:>10.0?}", format!("{kilobytes} KB"));
     }
     Ok(())
 }

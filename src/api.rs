@@ -5,8 +5,8 @@
 //! ```
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
-//! `services`, `maintenances`, `subscriptions`, `watches`, `configurations`, `namespaces`, `accounts`, `members` or
-//! `journal`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command,
+//! `services`, `maintenances`, `subscriptions`, `watches`, `configurations`, `values`, `namespaces`, `accounts`,
+//! `members` or `journal`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command,
 //! carries it out with the private function `change`, and returns plain values. So no transport ever has a command.
 //! Conditions on the state, such as "only if the service is empty", are part of the command.
 //!
@@ -54,6 +54,7 @@ pub(crate) mod subscriptions;
 pub(crate) mod survey;
 pub(crate) mod traffic;
 mod unrepeated;
+pub(crate) mod values;
 pub(crate) mod watches;
 
 pub(crate) use admit::Admitted;

@@ -23,6 +23,7 @@ pub(crate) mod store;
 mod terminal;
 mod usage;
 pub(crate) mod user;
+mod values;
 mod whereabouts;
 
 use std::io;
@@ -90,6 +91,9 @@ enum Command {
     /// Print a configuration, or check and apply them from files
     #[command(after_long_help = configs::flags::HELP)]
     Configs(Box<ConfigsFlags>),
+    /// Set the values and secrets that configurations refer to
+    #[command(after_long_help = values::HELP)]
+    Values(values::ValuesFlags),
     /// Copy all data of a running Nacos 1.4, 2.x or 3.x
     #[command(after_long_help = migrate::flags::HELP)]
     Migrate(Box<MigrateFlags>),
@@ -174,6 +178,7 @@ pub fn run() -> ExitCode {
         Command::Offline(flags) => exit::code_as_grep(offline::run(&flags)),
         Command::Online(flags) => exit::code_as_grep(online::run(&flags)),
         Command::Configs(flags) => exit::code_as_grep(configs::run(&flags)),
+        Command::Values(flags) => exit::code_as_grep(values::run(&flags)),
         Command::Migrate(flags) => migrate::command(&flags),
         Command::Journal(flags) => exit::code(journal::run(&flags, &mut io::stdout().lock(), &mut io::stderr())),
         Command::Notify(NotifyCommand::Test { home }) => self::notify::test(home),

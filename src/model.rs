@@ -85,7 +85,7 @@ pub(crate) fn is_app_name(text: &str) -> bool {
 }
 
 /// Largest size in bytes of one stored entry, such as an instance or a setting, including its key. Larger ones are
-/// refused.
+/// refused. The text of a value has a limit of its own, and doesn't count.
 pub(crate) const MAX_ROW_BYTES: usize = 64 * 1024;
 /// Metadata key for the interval in ms at which a client sends heartbeats.
 pub(crate) const BEAT_INTERVAL_KEY: &str = "preserved.heart.beat.interval";
@@ -464,6 +464,10 @@ impl Row {
     pub(crate) fn level(&self) -> format::Level {
         match self {
             Row::Instance(_, Some(instance)) if instance.needs_layers() => format::LAYERS,
+            // An earlier release would give applications the references.
+            Row::Configuration(_, Some(record)) if record.content().is_some_and(|one| one.has_references()) => {
+                format::VALUES
+            }
             // An earlier release would roll such an entry back for all clients. It does know those of beta texts.
             Row::Configuration(_, Some(configuration::Record::History(entry)))
                 if entry.content.variant().is_some_and(|name| name != configuration::variant::BETA) =>

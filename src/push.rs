@@ -292,7 +292,7 @@ impl Push {
                     changed.remove(service.key());
                 }
                 Change::ServiceCreated { .. } | Change::Unlisted(_) | Change::Settings { .. } => {}
-                Change::Configuration(_) => {}
+                Change::Configuration(_) | Change::Filled(_) => {}
             }
         }
         if !changed.is_empty() {

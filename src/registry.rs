@@ -59,7 +59,7 @@ mod unlisted;
 pub(crate) use change::Before;
 pub use change::Change;
 pub(crate) use cluster::{CheckTimes, ClusterEntry};
-pub(crate) use configurations::{Configurations, Usage};
+pub(crate) use configurations::{Changed, Configurations, Filled, Filler, Known, Usage, Used, Visible, value_weight};
 pub(crate) use dated::DatedList;
 pub(crate) use digest::fingerprint;
 pub(crate) use hearing::Cut;
@@ -524,7 +524,7 @@ impl Registry {
                 }
                 None
             }
-            Row::Configuration(key, record) => self.configurations.apply(key, record).map(Change::Configuration),
+            Row::Configuration(key, record) => self.configurations.apply(key, record),
             Row::Maintenance(key, maintenance) => self.apply_maintenance(key, maintenance),
             Row::Subscription(key, subscription) => {
                 self.subscriptions.apply(key, subscription);

@@ -35,6 +35,7 @@ mod predecessor;
 mod properties;
 #[cfg(test)]
 pub(crate) mod reference;
+mod secrets;
 mod sources;
 pub(crate) mod span;
 mod summary;
@@ -140,6 +141,8 @@ pub struct Config {
     pub(crate) checks: CheckSettings,
     pub(crate) waits: WaitSettings,
     pub(crate) configurations: ConfigurationSettings,
+    /// The keys of the secrets among the values. The first one encrypts.
+    pub(crate) secret_keys: Secret<Vec<Vec<u8>>>,
     pub(crate) journal: JournalSettings,
     /// Where notifications go. The address of a webhook is often its password too.
     pub(crate) notify: Secret<NotifySettings>,
@@ -207,6 +210,8 @@ impl Config {
         warn_of_expectations(&mut sources, expected, server.function_mode);
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
         sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
+        let backups = tilde::resolve(&home, Path::new(&backup.dir)).ok().filter(|dir| *dir != home.join(""));
+        let secret_keys = secrets::read(&mut sources, &home, [Some(&*data_dir), backups.as_deref()])?;
         let (auth, guards) = AuthSettings::read(&mut sources, &data_dir)?;
         let outside = OutsideSettings::read(&mut sources, &home)?;
         let log = LogSettings::read(&mut sources, &home)?;
@@ -245,6 +250,7 @@ impl Config {
             checks,
             waits,
             configurations,
+            secret_keys,
             journal,
             notify,
             backup,

@@ -36,6 +36,7 @@ pub(crate) mod metadata;
 pub(crate) mod namespace;
 pub(crate) mod number;
 pub(crate) mod push;
+pub(crate) mod references;
 pub(crate) mod selector;
 pub(crate) mod service;
 pub(crate) mod service_info;
@@ -47,4 +48,5 @@ pub(crate) mod targets;
 #[cfg(test)]
 mod tests;
 pub(crate) mod v2;
+pub(crate) mod values;
 pub(crate) mod wrapped;

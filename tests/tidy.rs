@@ -128,6 +128,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("cli::configs", &["client", "settings", "wire", "import"]),
     ("cli::remote", &["client", "wire::inventory"]),
+    ("cli::values", &["client", "wire"]),
     ("cli::status", &["wire::inventory"]),
     ("cli::services", &["wire::inventory"]),
     ("cli::site", &["client", "wire"]),

@@ -218,8 +218,10 @@ async fn restore(node: &Arc<impl Node>, journal: &Journal) {
             Ok(([states?, watches?, series?, written_off?], changes))
         })
         .await;
-    for key in changes.iter().rev().filter_map(|change| change.subject.configuration()) {
-        node.push().listeners().note_audience(&key);
+    for subject in changes.iter().rev().map(|change| &change.subject) {
+        let users = subject.value().map(|value| node.registry().configurations().users_of(&value)).unwrap_or_default();
+        let keys = users.into_iter().map(|(key, _)| key).chain(subject.configuration());
+        keys.for_each(|key| node.push().listeners().note_audience(&key));
     }
     let node = node.clone();
     let journal = journal.clone();
@@ -321,7 +323,7 @@ fn compare(node: &impl Node, asked: &[ServiceKey], mut sights: Vec<Sight>) -> Re
     let changes = from_ms.and_then(|ms| read(ms).ok()).unwrap_or_default();
     misses::explain_outages(node, &mut entries);
     let mut board = board.lock();
-    suspects::name(&mut board, &mut entries, &listened, &changes, node.registry().maintenances());
+    suspects::name(&mut board, &mut entries, &listened, &changes, node.registry());
     publish(journal, &mut board, entries);
     Ok(())
 }

@@ -7,6 +7,7 @@ use super::admit::callers;
 use super::configurations::unknown;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
+use super::values::{rights, troubles};
 use super::{App, backups};
 use crate::alarms::incidents::Sight;
 use crate::alarms::notifications::{Progress, Token};
@@ -30,7 +31,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 15] = [
+const TROUBLES: [(&str, u64, &str, Condition); 18] = [
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -64,6 +65,13 @@ const TROUBLES: [(&str, u64, &str, Condition); 15] = [
     }),
     (unknown::ALERT, 0, "no application has a configuration that the node lacks", |app| {
         Some(of_node(app, &unknown::trouble(app)?))
+    }),
+    (troubles::UNFILLED, 0, "all configurations have their values again", troubles::unfilled),
+    (troubles::KEY, 0, "the node has the keys of all secrets again", |app| {
+        Some(of_node(app, &troubles::lacking_key(app)?))
+    }),
+    (troubles::LOCKED_OUT, 0, "no listener lacks the permission for a secret", |app| {
+        Some(of_node(app, &rights::trouble(app)?))
     }),
     ("alone", 0, "the node no longer runs alone against its settings", |app| {
         Some(of_node(app, &format!("{}, but the node runs alone; {WAYS_OUT}", app.unmet_cluster?)))

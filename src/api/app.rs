@@ -124,6 +124,7 @@ pub(crate) struct App {
     pub(super) interfaces: Interfaces,
     /// The quota, and what else the use cases of configurations share.
     pub(crate) configurations: configurations::Shared,
+    pub(super) values: super::values::Shared,
     /// The connected clients. This stays empty on a node without a port for gRPC.
     pub(crate) connections: OnceLock<Weak<dyn Connections>>,
     /// Limits the surveys that ask the other members at the same time.
@@ -186,6 +187,7 @@ impl App {
         let own_names = own_names(&parts.members.own().ip);
         let exposes = |name| config.metrics.exposes(name);
         Self {
+            values: super::values::Shared::new(&config.secret_keys.0, parts.registry.configurations()),
             registry: parts.registry,
             commit: parts.commit,
             clock: parts.clock,

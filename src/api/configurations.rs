@@ -50,6 +50,7 @@ use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::registry::Usage;
 use crate::settings::ConfigurationSettings;
 use crate::telemetry::daily::DailyCounter;
+use texts::Delivery;
 
 /// How many client addresses may wait for a thread that packs or unpacks their large texts.
 const MAX_WAITING: usize = 4096;
@@ -97,6 +98,15 @@ fn shared(app: &App) -> &Shared {
     &app.configurations
 }
 
+/// Does slow work with texts on another thread, when it is the turn of the client at `peer`.
+pub(super) async fn work<T: Send + 'static>(
+    app: &App,
+    peer: IpAddr,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T> {
+    shared(app).workers.run(peer, work).await
+}
+
 /// Whether the caller has the right for `action` on a key.
 pub(crate) fn may(app: &App, admitted: &Admitted, action: Action, key: &Key) -> bool {
     admitted.would_have(app, Access::Configuration(action), || Names::of_configuration(key))
@@ -104,9 +114,17 @@ pub(crate) fn may(app: &App, admitted: &Admitted, action: Action, key: &Key) -> 
 
 /// Fails unless the caller has the right for `action` on a key. Only a current node knows that a right is missing.
 pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key) -> Result<()> {
-    let Err(denial) = admitted.require(app, Access::Configuration(action), || Names::of_configuration(key)) else {
-        return Ok(());
-    };
+    require_access(app, admitted, Access::Configuration(action), || Names::of_configuration(key))
+}
+
+/// Like [`require`], for any right.
+pub(super) fn require_access<'n>(
+    app: &App,
+    admitted: &Admitted,
+    access: Access,
+    names: impl FnOnce() -> Names<'n>,
+) -> Result<()> {
+    let Err(denial) = admitted.require(app, access, names) else { return Ok(()) };
     if denial.depends_on_accounts() {
         admitted.require_current()?;
     }
@@ -114,7 +132,7 @@ pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key)
 }
 
 /// Fails unless this node is current, or may give a stale answer from its own store.
-fn check_serving(app: &App, admitted: &Admitted) -> Result<()> {
+pub(super) fn check_serving(app: &App, admitted: &Admitted) -> Result<()> {
     preload::obstacle(app).map_or(Ok(()), |reason| Err(Error::Unavailable(reason)))?;
     let has_own_data = || {
         let (report, table) = (&app.console.restart.report, app.registry.configurations());
@@ -156,19 +174,19 @@ pub(crate) fn read(
     key: &Key,
     tag: Option<&str>,
     reader: impl Fn() -> Reader,
-) -> Result<Option<Arc<Configuration>>> {
+) -> Result<Option<Delivery>> {
     let table = app.registry.configurations();
     let found = find(app, admitted, key, || match tag {
         None => table.visible(key, &reader),
-        Some(_) => {
-            table.visible(key, || Reader::with_tag(reader().address, tag)).filter(|one| one.content.variant().is_some())
-        }
+        Some(_) => table
+            .visible(key, || Reader::with_tag(reader().address, tag))
+            .filter(|one| one.source().content.variant().is_some()),
     })?;
     if found.is_none() && tag.is_none() {
         unknown::check_read(app, key, own)?;
     }
     note_read(app, admitted, asker, key, found.is_some());
-    Ok(found)
+    found.map(|found| Delivery::of(app, admitted, key, found)).transpose()
 }
 
 #[inline]
@@ -184,10 +202,10 @@ pub(crate) fn read_at_once(
     (admitted, address): (&Admitted, IpAddr),
     key: &Key,
     reader: impl FnOnce() -> Reader,
-) -> Option<Arc<Configuration>> {
+) -> Option<Delivery> {
     let is_at_once = admitted.standing() == Standing::Current && may(app, admitted, Action::Read, key);
     let found = is_at_once.then(|| app.registry.configurations().visible(key, reader))?;
-    let small = found.filter(|found| found.content.text.size() <= texts::SMALL_BYTES);
+    let small = found.and_then(|found| Delivery::if_small(app, admitted, key, found));
     small.inspect(|_| note_read(app, admitted, Asker { address, app: "" }, key, true))
 }
 

@@ -103,6 +103,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         unchecked: app.registry.hearing().unchecked.for_pulse(app.clock.now_ms()),
         guarded: if lapse::is_newcomer(app) { None } else { Some(app.auth.guarded()) },
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
+        secret_keys: app.values.key_ids(),
     }
 }
 
@@ -170,6 +171,7 @@ fn signs(app: &App) -> Signs {
         turns: app.commit.status().turns(),
         applied: app.consensus.as_ref().map(|group| group.applied_index().unwrap_or_default()),
         is_dismissed: app.consensus.as_ref().is_some_and(Consensus::is_dismissed),
+        lacking_keys: if links.is_empty() { Vec::new() } else { super::values::troubles::lacking_keys(app) },
         links,
         is_separate,
     }

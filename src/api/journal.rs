@@ -7,6 +7,8 @@ use std::sync::Arc;
 use super::configurations::unknown;
 use super::namespaces::Sight;
 use super::{Admitted, App};
+use crate::api::values;
+use crate::api::values::troubles::{KEY, LOCKED_OUT, UNFILLED};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
 use crate::commit::date_ms;
 use crate::error::{Error, Result};
@@ -30,7 +32,10 @@ pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool
         Kind::Configuration => Access::Configuration(Action::Read),
         Kind::Account => READ_ACCOUNTS,
         Kind::Namespace => return Sight::of(app, admitted).has(&subject.namespace),
-        Kind::Trouble if subject.name == unknown::ALERT => return Sight::of(app, admitted).has_all(),
+        Kind::Value => return values::rights::may_know(app, admitted, &subject.namespace, &subject.name),
+        Kind::Trouble if [unknown::ALERT, UNFILLED, KEY, LOCKED_OUT].contains(&&*subject.name) => {
+            return Sight::of(app, admitted).has_all();
+        }
         Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,
     };
     let Subject { namespace, group, name, .. } = subject;

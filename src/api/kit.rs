@@ -120,7 +120,13 @@ fn configuration_key(namespace: &Option<String>, group: &Option<String>, data_id
 pub(crate) async fn publish(app: &App, text: Text) -> Result<()> {
     let key = configuration_key(&text.namespace, &text.group, &text.data_id)?;
     let kind = text.r#type.unwrap_or_else(|| Kind::of_file(&text.data_id));
-    let by = Publisher { admitted: admitted(), peer: ADDRESS, address: ADDRESS, named_user: Some(AUTHOR.into()) };
+    let by = Publisher {
+        admitted: admitted(),
+        peer: ADDRESS,
+        address: ADDRESS,
+        named_user: Some(AUTHOR.into()),
+        checks: publish::Checks::All,
+    };
     let publication = Publication { key, text: text.content, kind, details: Metadata::default() };
     publish::publish(app, &by, vec![publication], Condition::Overwrite).await.map(drop)
 }

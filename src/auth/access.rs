@@ -19,6 +19,9 @@ use crate::registry::Settings;
 /// compared with the permissions of the user. Longer ones are refused, because the comparison would be slow.
 const MAX_RESOURCE_BYTES: usize = 8 << 10;
 
+/// This stands between the group and the name in the resource of a secret.
+const SECRETS: &str = ":secret/";
+
 /// The rights that a caller needs to use a route. The table of routes contains one of these values for every route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
@@ -51,6 +54,9 @@ pub enum Access {
     PeerOrAdmin,
     /// The caller needs a permission for a configuration, whose resource is `NAMESPACE:GROUP:config/DATAID`.
     Configuration(Action),
+    /// The caller needs a permission for a secret, whose resource is `NAMESPACE:*:secret/NAME`. Only a pattern with
+    /// `:secret/` grants that, and it grants nothing else.
+    Secret(Action),
     /// The caller needs permission to read the whole service, group or namespace that the request names. Otherwise
     /// `offline` could report success and miss services that the caller can't see. With the namespace `*`, a login is
     /// enough, and the request covers what the caller may read. The use case checks the right to change each service.
@@ -168,10 +174,17 @@ impl Access {
             Access::Configuration(action) => {
                 (action, names(Target::Service).resource_in(":config/").ok_or(Refusal::Ambiguous)?.into())
             }
+            Access::Secret(action) => {
+                (action, names(Target::Service).resource_in(SECRETS).ok_or(Refusal::Ambiguous)?.into())
+            }
         };
+        let is_about_secret = matches!(self, Access::Secret(_));
         let letter = if action == Action::Read { 'r' } else { 'w' };
-        let permits =
-            |pattern: &str, actions: &str| actions.contains(letter) && matches(normalized(pattern), &resource);
+        let permits = |pattern: &str, actions: &str| {
+            actions.contains(letter)
+                && matches(normalized(pattern), &resource)
+                && is_for_secrets(pattern) == is_about_secret
+        };
         let is_allowed = settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits));
         if is_allowed { Ok(()) } else { Err(Refusal::Forbidden(format!("permission {letter} for {resource}"))) }
     }
@@ -186,6 +199,10 @@ impl Access {
     pub(crate) fn changes_accounts(self) -> bool {
         matches!(self, Access::Accounts(Action::Write) | Access::Own)
     }
+}
+
+pub(crate) fn is_for_secrets(pattern: &str) -> bool {
+    pattern.contains('/') && pattern.contains(SECRETS)
 }
 
 /// Whether `user` has the admin role.
@@ -206,19 +223,19 @@ pub(crate) fn is_outsider_without_rights(settings: &Settings, user: &str) -> boo
 
 /// Whether `user` has permission to read at least one service in `namespace`.
 pub(crate) fn may_look_into(settings: &Settings, user: &str, namespace: &str) -> bool {
-    has_permission_in(settings, user, namespace, &['r'])
+    has_permission_in(settings, user, namespace, |pattern, actions| actions.contains('r') && !is_for_secrets(pattern))
 }
 
 /// Whether `user` has any right in `namespace`.
 pub(crate) fn has_right_in(settings: &Settings, user: &str, namespace: &str) -> bool {
-    has_permission_in(settings, user, namespace, &['r', 'w'])
+    has_permission_in(settings, user, namespace, |_, actions| actions.contains(['r', 'w']))
 }
 
-fn has_permission_in(settings: &Settings, user: &str, namespace: &str, letters: &[char]) -> bool {
+fn has_permission_in(settings: &Settings, user: &str, namespace: &str, counts: fn(&str, &str) -> bool) -> bool {
     let namespace = namespace_in_patterns(namespace);
     let permits = |pattern: &str, actions: &str| {
         let namespace_pattern = normalized(pattern).split(':').next().unwrap_or_default();
-        actions.contains(letters) && matches(namespace_pattern, namespace)
+        counts(pattern, actions) && matches(namespace_pattern, namespace)
     };
     is_admin(settings, user) || settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits))
 }
@@ -249,6 +266,10 @@ impl<'a> Names<'a> {
     /// Names a configuration. Its data id takes the place of the service.
     pub(crate) fn of_configuration(key: &'a Key) -> Self {
         Self { namespace: key.namespace(), service: [key.group(), GROUP_SEPARATOR, key.data_id()].concat().into() }
+    }
+
+    pub(crate) fn of_secret(namespace: &'a str, name: &str) -> Self {
+        Self { namespace, service: ["*", GROUP_SEPARATOR, name].concat().into() }
     }
 
     /// Names all services of `group`.

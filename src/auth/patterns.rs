@@ -18,6 +18,7 @@ pub(crate) static RULE: LazyLock<String> = LazyLock::new(|| {
         format!(r"{namespace}(:[^\/]+|\*):(naming\/.+|config\/{data_id})"),
         format!(r"{namespace}:[^\/]+:({})?\*[^\x00-\x20]*", beginnings.join("|")),
         format!(r"({namespace}:)?{part}\*[^:\x00-\x20]*"),
+        format!(r"({namespace}:\*|[^:\x00-\x20]*\*):secret\/[A-Za-z0-9_.*\-]+"),
         r"naming\/(switches|sw[a-z]*\*|s?\*)".to_owned(),
     ];
     forms.join("|")
@@ -44,6 +45,10 @@ pub(crate) fn meant(pattern: &str) -> Vec<String> {
     let star = |part: &str| if part.is_empty() { "*".to_owned() } else { part.to_owned() };
     let endings = match rest.split_once('/') {
         Some((module, name)) if module.starts_with(['c', 'C']) => vec![format!("config/{}", star(name))],
+        // Secrets have no groups.
+        Some((module, name)) if module.to_lowercase().starts_with("secret") => {
+            return Vec::from_iter(Some(format!("{namespace}:*:secret/{}", star(name))).filter(|one| can_match(one)));
+        }
         Some((_, name)) => vec![format!("naming/{}", star(name))],
         None if rest.is_empty() || rest == "*" => vec![star("")],
         None => vec![format!("config/{rest}"), format!("naming/{rest}")],
@@ -59,9 +64,9 @@ mod tests {
     #[test]
     fn a_pattern_must_be_able_to_match_something() {
         let good = "* dev* dev:* :*:* public:*:* *:config/* dev:*:*.yaml dev:*:conf* dev:a:b:config/配置.yml dev:*/app.yaml \
-                    :G:naming/providers:a/b:1.0: naming/switches naming/*";
+                    :G:naming/providers:a/b:1.0: naming/switches naming/* dev:*:secret/db-* :*:secret/a.b *:secret/*";
         let bad = "dev dev: dev:G dev/* *:G dev:G:app.yaml dev:*:app.yaml dev:*:pay* dev:*:configs/* dev:*:config/ \
-                   dev:*:config/a/b dev::config/a dev:config/* config/*";
+                   dev:*:config/a/b dev::config/a dev:config/* config/* dev:G:secret/a dev:secret/a";
         for pattern in good.split(' ').chain(["my team:*:*"]) {
             assert!(can_match(pattern), "{pattern}");
         }
@@ -83,6 +88,7 @@ mod tests {
             ("prod:*:services/pay", "prod:*:naming/pay"),
             ("prod:G:app.yaml", "prod:G:config/app.yaml prod:G:naming/app.yaml"),
             ("prod:*:config/a/b", ""),
+            ("prod:SHOP:secrets/db", "prod:*:secret/db"),
         ] {
             assert_eq!(meant(pattern).join(" "), expected, "{pattern}");
         }

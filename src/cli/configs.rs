@@ -39,7 +39,7 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
-        ConfigsCommand::Get { data_id, group } => get::run(flags, group.as_deref(), data_id),
+        ConfigsCommand::Get { data_id, group, filled } => get::run(flags, group.as_deref(), data_id, *filled),
         ConfigsCommand::Check(source) => check::run(sources::to_check(flags, source)?, &mut screen),
         ConfigsCommand::Diff { source, prune, no_gitignore } => {
             let options = Options { prune: *prune, read_only: true, ..options };
@@ -51,8 +51,8 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
             screen.result(plan, false, json!({}));
             refusals.map(|()| verdict)
         }
-        ConfigsCommand::Apply { source, prune, no_gitignore, no_check, change } => {
-            let options = Options { prune: *prune, strict: !no_check, ..options };
+        ConfigsCommand::Apply { source, prune, no_gitignore, no_check, force, change } => {
+            let options = Options { prune: *prune, strict: !no_check, force: *force, ..options };
             let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
             let request = sources::request(&server, flags, source, options, !no_gitignore)?;
             apply(&server, flags, request, change, &mut screen)

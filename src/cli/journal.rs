@@ -29,7 +29,7 @@ const DEFAULT_LIMIT: usize = 50;
 /// `--follow` asks this often.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(300);
 /// An entry of these kinds shows that something has existed in its namespace.
-const KINDS_OF_DATA: [Kind; 4] = [Kind::Instance, Kind::Service, Kind::Configuration, Kind::Namespace];
+const KINDS_OF_DATA: [Kind; 5] = [Kind::Instance, Kind::Service, Kind::Configuration, Kind::Value, Kind::Namespace];
 
 /// Prints what `flags` ask for to `out`, and remarks to `remarks`. The verdict is bad if the journal doesn't know the
 /// time that was asked for.

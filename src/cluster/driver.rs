@@ -76,7 +76,7 @@ impl PendingChanges {
                         pending.instances.insert(slot.key(service.key()));
                     }
                 }
-                Change::Configuration(_) => {}
+                Change::Configuration(_) | Change::Filled(_) => {}
                 Change::Presumption { .. } => {}
                 Change::Unlisted(key) => drop(pending.instances.insert(key.clone())),
                 Change::ServiceCreated { service } => drop(pending.created.insert(service.key().clone())),

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
+use crate::model::configuration::value::KeyId;
 use crate::registry::{PulseResult, rejections};
 use crate::store::budget::DiskLimits;
 
@@ -49,6 +50,8 @@ pub(crate) struct Pulse {
     pub(crate) pending: Vec<(u64, u64)>,
     /// The instances whose clients it has just rejected.
     pub(crate) rejected: Box<[rejections::Listed]>,
+    /// The keys with which it can decrypt secrets.
+    pub(crate) secret_keys: Box<[KeyId]>,
 }
 
 /// The result of the latest question to a peer.

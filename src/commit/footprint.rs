@@ -121,6 +121,7 @@ fn reach(command: &Command) -> Reach<'_> {
             | ConfigurationChange::Promote(key, ..) => Reach::Configurations(std::slice::from_ref(key)),
             ConfigurationChange::Prune { .. } | ConfigurationChange::Trim(_) => Reach::Everything,
             ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
+            ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => Reach::Everything,
         },
         Command::Subscriptions(_) | Command::Nothing => Reach::Nothing,
         Command::Install(_) | Command::InstallPiece(_) | Command::Forget(_) => Reach::Everything,

@@ -52,7 +52,7 @@ pub(super) fn log_change(change: &Change, user: Option<&str>) {
             tracing::info!(target: SERVICE, user, "[SERVICE-UPDATE] namespace: {}, service: {}", key.namespace, key.name);
         }
         Change::ServiceCreated { .. } | Change::Unchanged { .. } | Change::Unlisted(_) | Change::Settings { .. } => {}
-        Change::Configuration(_) | Change::Presumption { .. } | Change::Maintenance { .. } => {}
+        Change::Configuration(_) | Change::Filled(_) | Change::Presumption { .. } | Change::Maintenance { .. } => {}
     }
 }
 
@@ -129,6 +129,7 @@ fn configuration_line(step: &Step) -> Option<String> {
         RecordKey::Variant(key, name) => Some(format!("the variant {name} of configuration {key} was {what}")),
         RecordKey::Doubt => Some("the doubt about lost configurations was ended".to_owned()),
         RecordKey::ChangeSet(number) => record.as_ref().map(|_| format!("change set {number} was applied")),
+        RecordKey::Value(key) => Some(format!("value {key} was {}", if record.is_some() { "set" } else { what })),
         RecordKey::Piece(..) | RecordKey::History(..) => None,
     }
 }

@@ -104,6 +104,9 @@ impl LoggedCommand {
             Self::DeleteService(_) | Self::CleanService(_) | Self::UpdateCluster(..) => format::BASE,
             Self::Switch(_) | Self::AllSwitches(_) | Self::Label(_) | Self::Account(_) => format::BASE,
             Self::DeleteServiceAsOf(..) => format::LAYERS,
+            Self::Configuration(ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..)) => {
+                format::VALUES
+            }
             Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
             Self::Configuration(ConfigurationChange::Apply { .. }) => format::CHANGE_SETS,
             Self::Configuration(ConfigurationChange::EndVariant(..) | ConfigurationChange::Promote(..)) => {
@@ -205,7 +208,7 @@ impl EncodedCommand {
         };
         let mut bytes = vec![form.level()];
         bytes.extend(codec::encode(&form)?);
-        let is_change_set = matches!(command, Command::Configuration(ConfigurationChange::Apply { .. }));
+        let is_change_set = matches!(command, Command::Configuration(change) if change.is_change_set());
         let max_bytes = if is_change_set { MAX_CHANGE_SET_BYTES } else { MAX_BYTES };
         if bytes.len() > max_bytes {
             return Err(Error::Input(format!("one change can't have more than {max_bytes} bytes")));

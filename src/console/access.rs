@@ -230,12 +230,16 @@ fn action_text<'a>(words: &Words, action: &'a str) -> &'a str {
     }
 }
 
-/// Returns the patterns that the dialog offers, with their explanations: three for each namespace, and one for each of
+/// Returns the patterns that the dialog offers, with their explanations: four for each namespace, and one for each of
 /// the first configurations. The public namespace has an empty name in them, as in the console of Nacos.
 fn resources(view: &View) -> Vec<(String, String)> {
     let (words, mut all) = (view.words, Vec::new());
-    let scopes =
-        [("*", words.everything_in), ("config/*", words.configurations_in), ("naming/*", words.services_only_in)];
+    let scopes = [
+        ("*", words.everything_in),
+        ("config/*", words.configurations_in),
+        ("naming/*", words.services_only_in),
+        ("secret/*", words.secrets_in),
+    ];
     for (id, name) in view.namespaces() {
         let tenant = if id == DEFAULT_NAMESPACE { "" } else { &id };
         all.extend(scopes.map(|(scope, text)| (format!("{tenant}:*:{scope}"), fill(text, &[&name]))));

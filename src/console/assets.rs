@@ -39,6 +39,8 @@ pub(super) static TEXTS: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("texts.js", File::Script, include_str!("configurations/texts.js")));
 pub(super) static PLAN: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("plan.js", File::Script, include_str!("configurations/plan.js")));
+pub(super) static VALUES: LazyLock<Asset> =
+    LazyLock::new(|| Asset::new("values.js", File::Script, include_str!("configurations/values.js")));
 pub(super) static EDITOR: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("editor.js", File::Script, include_str!("configurations/editor.js")));
 pub(super) static WORKER: LazyLock<Asset> =

@@ -1,5 +1,5 @@
-//! Draws the pages about configurations: their list, the comparison of two namespaces, the change sets, the page of one
-//! configuration, and the editor.
+//! Draws the pages about configurations: their list, the comparison of two namespaces, the change sets, the values, the
+//! page of one configuration, and the editor.
 //!
 //! A page never contains a text. A text may have 8 MiB, which is too much for a refresh every two seconds, and HTML can't
 //! carry every character. A page names the text instead, and the script `texts.js` fetches it as JSON.
@@ -27,6 +27,7 @@ mod plan;
 pub(super) mod stored;
 pub(super) mod text;
 mod transfer;
+mod values;
 mod variants;
 mod words;
 

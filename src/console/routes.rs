@@ -42,6 +42,7 @@ fn table() -> Vec<Route> {
         get("/console.js", assets::script, OPEN),
         get("/texts.js", |_| assets::TEXTS.answer(), OPEN),
         get("/plan.js", |_| assets::PLAN.answer(), OPEN),
+        get("/values.js", |_| assets::VALUES.answer(), OPEN),
         get("/editor.js", |_| assets::EDITOR.answer(), OPEN),
         get("/worker.js", |_| assets::WORKER.answer(), OPEN),
         get("/codemirror.min.js", |_| assets::CODEMIRROR.answer(), OPEN),

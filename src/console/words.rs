@@ -443,8 +443,9 @@ words! {
     resource: "Namespace or pattern" / "命名空间或资源";
     resource_hint: "Choose a namespace or a configuration from the list, or write a pattern in which * stands for any text: dev:ORDERS:config/pay*" / "从列表选择命名空间或配置，或输入资源，* 代表任意文本，例如 dev:ORDERS:config/pay*";
     matches_nothing: "Matches nothing" / "不匹配任何内容";
-    resource_rule: "This pattern matches nothing. Write NAMESPACE:*:*, NAMESPACE:GROUP:config/DATAID or NAMESPACE:GROUP:naming/SERVICE." / "此资源不会匹配任何内容。请输入 命名空间:*:*、命名空间:分组:config/DataID 或 命名空间:分组:naming/服务。";
+    resource_rule: "This pattern matches nothing. Write NAMESPACE:*:*, NAMESPACE:GROUP:config/DATAID, NAMESPACE:GROUP:naming/SERVICE or NAMESPACE:*:secret/NAME." / "此资源不会匹配任何内容。请输入 命名空间:*:*、命名空间:分组:config/DataID、命名空间:分组:naming/服务 或 命名空间:*:secret/名称。";
     everything_in: "{}: services and configurations" / "{}：服务和配置";
+    secrets_in: "{}: all secrets" / "{}：全部机密";
     configurations_in: "{}: all configurations" / "{}：全部配置";
     services_only_in: "{}: all services" / "{}：全部服务";
     action: "Access" / "动作";

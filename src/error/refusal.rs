@@ -36,12 +36,14 @@ pub(crate) enum Refusal {
     NoMaintenance,
     /// A guarded maintenance would leave these services without a usable instance.
     LastInstance,
+    /// Values, or the texts that use them, have changed since a command was checked.
+    OutdatedValues,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 18] = [
+const FORMS: [Form; 19] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -60,6 +62,7 @@ const FORMS: [Form; 18] = [
     (Refusal::ByKit, Error::Unavailable, "the test that owns this node holds registrations back until `heal`", ""),
     (Refusal::NoMaintenance, Error::Input, "no maintenance can begin: ", ""),
     (Refusal::LastInstance, Error::Input, "nothing was changed, because this is the last usable instance of ", ""),
+    (Refusal::OutdatedValues, Error::Input, "nothing was changed, because others keep changing values; try again", ""),
 ];
 
 impl Refusal {

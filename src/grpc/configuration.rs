@@ -10,13 +10,12 @@ use super::payload::Payload;
 use super::requests::Refusal;
 use crate::api::Admitted;
 use crate::api::configurations::listen::{self, Cached};
-use crate::api::configurations::publish::{self, Publication, Publisher};
-use crate::api::configurations::texts::{self, Form};
+use crate::api::configurations::publish::{self, Checks, Publication, Publisher};
+use crate::api::configurations::texts::Form;
 use crate::api::configurations::unknown::Own;
-use crate::api::configurations::{may, read, variants};
+use crate::api::configurations::{read, variants};
 use crate::api::current::Standing;
 use crate::api::kit::recovery;
-use crate::auth::access::Action;
 use crate::error::Result;
 use crate::model::configuration::variant::{Reader, TAG_LABEL, name_for_tag};
 use crate::model::configuration::{Key, Kind};
@@ -66,7 +65,7 @@ impl Call<'_> {
     fn publisher(&self) -> Publisher {
         let (peer, address) = (self.client.conn.peer().ip(), self.client.address());
         let named_user = self.request.addition("src_user").map(str::to_owned);
-        Publisher { admitted: self.admitted.clone(), peer, address, named_user }
+        Publisher { admitted: self.admitted.clone(), peer, address, named_user, checks: Checks::All }
     }
 
     fn answer(&self, json: Vec<u8>) -> Message {
@@ -109,14 +108,15 @@ impl Grpc {
             note_read("");
             return Ok(call.answer(typed_failure(call.answer_kind, call.id, NOT_FOUND, "config data not exist")));
         };
-        let md5 = found.content.text.md5.hex();
+        let md5 = found.described().content.text.md5.hex();
         if call.admitted.standing() != Standing::Current {
             let was_notified = call.payload.header("notify") == Some("true");
             listen::check_no_way_back(&call.admitted, listener.as_deref(), was_notified, (&key, &md5))?;
         }
         let form = Form::Json(Envelope::default());
-        let text = texts::load(&self.app, client.conn.peer().ip(), found.content.text, form).await?;
-        let message = Message::with_text(call.answer_kind, configuration::before_text(call.id, &found), text)?;
+        let text = found.load(&self.app, client.conn.peer().ip(), form).await?;
+        let message =
+            Message::with_text(call.answer_kind, configuration::before_text(call.id, found.described()), text)?;
         note_read(&md5);
         Ok(message)
     }
@@ -143,7 +143,7 @@ impl Grpc {
             Listening::Not(waker) => {
                 waker.take().into_iter().for_each(Waker::wake);
                 let names = client.outbox.client().map_or(["", ""], |info| [info.app(), &*info.agent]);
-                Arc::new(listen::open(&self.app, client.conn.peer().ip(), call.reader(), names, false))
+                Arc::new(listen::open(&self.app, (admitted, client.conn.peer().ip()), call.reader(), names, false))
             }
         };
         *listening = Listening::Yes(Arc::clone(&listener), admitted.clone());
@@ -167,8 +167,8 @@ impl Grpc {
         Ok(call.answer(done(call.id)))
     }
 
-    /// Returns the next request that tells a client of a changed configuration. A client that has lost the right to
-    /// read it is not told.
+    /// Returns the next request that tells a client of a changed configuration. A client that can't read it is not
+    /// told.
     pub(super) fn poll_change(&self, client: &Client, cx: &Context<'_>) -> Poll<Message> {
         let mut listening = client.listening.lock();
         let Listening::Yes(listener, caller) = &*listening else {
@@ -178,7 +178,7 @@ impl Grpc {
         loop {
             let (watch, number) = (ready!(listener.poll_due(cx)), client.next_request());
             listener.sent(watch.clone(), number, self.app.clock.now_ms());
-            if may(&self.app, client.caller().as_ref().unwrap_or(caller), Action::Read, &watch.key) {
+            if listen::may_hear(&self.app, client.caller().as_ref().unwrap_or(caller), listener, &watch.key) {
                 let json = configuration::notification(&number.to_string(), watch.tenant(), &watch.key);
                 return Poll::Ready(Payload::new("ConfigChangeNotifyRequest", json).into());
             }

@@ -9,6 +9,7 @@ pub(super) mod listener;
 pub(super) mod search;
 pub(super) mod syntax;
 pub(super) mod transfer;
+pub(super) mod values;
 pub(super) mod variants;
 
 use std::net::IpAddr;
@@ -20,7 +21,7 @@ use super::call::{Call, Step};
 use super::params::Params;
 use super::proxied::{self, FORWARDED_FOR};
 use super::reply::Reply;
-use crate::api::configurations::publish::{self, Publication, Publisher};
+use crate::api::configurations::publish::{self, Checks, Publication, Publisher};
 use crate::api::configurations::texts::{self, Form};
 use crate::api::configurations::unknown::Own;
 use crate::api::misses::Asker;
@@ -94,7 +95,8 @@ fn rule<'c>(call: &'c Call<'_>) -> Result<Option<Rule<'c>>> {
 
 pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     let named_user = call.params.given("src_user").or(call.params.given("srcUser")).map(str::to_owned);
-    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user })
+    let checks = if has(call, "force", "true") { Checks::Forced } else { Checks::All };
+    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user, checks })
 }
 
 /// Reads `casMd5`. Nacos only has the header, but a condition must never be dropped.
@@ -156,7 +158,8 @@ pub(super) fn read_then(
         && let Some(found) =
             configurations::read_at_once(call.app, (call.admitted()?, call.peer), &key, || reader(call))
     {
-        return Ok(Step::Answer(answer(&found, texts::unpack(call.app, &found.content.text, form(&found))?.into())));
+        let described = found.described();
+        return Ok(Step::Answer(answer(described, found.unpack(call.app, form(described))?.into())));
     }
     let (tag, reader, name) = (tag.map(str::to_owned), reader(call), call.asker().app.to_owned());
     let agent = call.agent_text().to_owned();
@@ -164,7 +167,7 @@ pub(super) fn read_then(
         let caller = (&by.admitted, Asker { address: by.peer, app: &name });
         let own = Own::Polls { address: reader.address, agent: &agent };
         Ok(Step::Answer(match configurations::read(&app, caller, own, &key, tag.as_deref(), || reader.clone())? {
-            Some(found) => answer(&found, texts::load(&app, by.peer, found.content.text, form(&found)).await?),
+            Some(found) => answer(found.described(), found.load(&app, by.peer, form(found.described())).await?),
             None => missing(),
         }))
     })
@@ -227,15 +230,20 @@ fn is_from_library(call: &Call<'_>) -> bool {
     (names_library || has_headers) && call.params.raw("group").is_some()
 }
 
-/// Publishes the text of a request, and then sends `answer`.
-pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
+/// Returns what a request wants to publish under `key`.
+fn publication(call: &Call<'_>, key: Key) -> Result<Publication> {
     let named = detail::PUBLISHED.into_iter().filter_map(|name| Some((name, call.params.raw(name)?)));
     // Nacos 2.x has this second name for the tags.
     let tags = call.params.raw("configTags").map(|tags| (detail::TAGS, tags));
     let details = tags.into_iter().chain(named).map(|(name, value)| (name, value.to_owned()));
     let details = details.chain(rule(call)?.into_iter().flat_map(Rule::details)).collect();
     let kind = Kind::named(call.params.raw("type").unwrap_or_default());
-    let publication = Publication { key, text: call.present("content")?.to_owned(), kind, details };
+    Ok(Publication { key, text: call.present("content")?.to_owned(), kind, details })
+}
+
+/// Publishes the text of a request, and then sends `answer`.
+pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
+    let publication = publication(call, key)?;
     let publication = if is_from_library(call) { publication.by_application() } else { publication };
     let condition = condition(call)?;
     wait(call, |app, by| async move {

@@ -32,6 +32,8 @@ pub(super) fn read(file: impl Read, choice: &Choice) -> Result<Source> {
     for row in rows.values() {
         if let Row::Configuration(RecordKey::Current(key), Some(Record::Current(current))) = row {
             texts.push((key, &current.content));
+        } else if let Row::Configuration(RecordKey::Value(key), Some(Record::Value(value))) = row {
+            source.values.push((key.clone(), value.clone()));
         } else if let Row::Setting(SettingKey::Namespace(id), Some(setting)) = row
             && let Setting::Namespace(label) = &**setting
         {

@@ -265,6 +265,12 @@ fn of_configuration(key: &RecordKey, record: Option<&Record>, at_ms: u64, deed: 
             (beta(key, if text.created == text.modified { Action::Created } else { Action::Updated }), &text.modified)
         }
         (RecordKey::Beta(key), None) => return Some(beta(key, Action::Removed)),
+        (RecordKey::Value(key), Some(Record::Value(value))) => {
+            let action = if value.created == value.modified { Action::Created } else { Action::Updated };
+            let detail = if value.is_secret() { "secret" } else { "" }.into();
+            (Entry { detail, ..entry(at_ms, deed, Subject::of_value(key), action) }, &value.modified)
+        }
+        (RecordKey::Value(key), None) => return Some(entry(at_ms, deed, Subject::of_value(key), Action::Removed)),
         (RecordKey::Doubt, None) => {
             return Some(entry(at_ms, deed, Subject::named(Kind::Node, "doubt"), Action::Dismissed));
         }

@@ -279,7 +279,7 @@ impl Database {
         // Operators also set a weight by a registration, which is routine.
         let sql = format!(
             "{ENTRY} WHERE time_ms >= ? AND (NOT is_routine OR detail LIKE '%weight: %') AND action != 'registered' \
-             AND kind IN ('configuration', 'service', 'instance', 'switch') ORDER BY time_ms DESC LIMIT ?"
+             AND kind IN ('configuration', 'value', 'service', 'instance', 'switch') ORDER BY time_ms DESC LIMIT ?"
         );
         self.all(&sql, [signed(from_ms), MAX_DELIBERATE], entry)
     }

@@ -10,13 +10,17 @@
 //!      -> history ---> text -> pieces
 //! ```
 //!
+//! A text can refer to a [`value`], which is a record too.
+//!
 //! Texts often hold secrets, so no type here prints one.
 
 mod change;
 mod change_set;
 mod key;
 pub(crate) mod origin;
+pub(crate) mod reference;
 mod text;
+pub(crate) mod value;
 pub(crate) mod variant;
 
 use core::net::IpAddr;
@@ -31,6 +35,7 @@ pub(crate) use key::IllegalName;
 pub(crate) use key::Key;
 pub(crate) use text::MAX_TEXT_BYTES;
 pub(crate) use text::{NumberedPiece, Piece, Text, TextId};
+use value::{Value, ValueKey};
 
 /// The names of the details of a configuration. They are those of Nacos' parameters.
 pub(crate) mod detail {
@@ -51,6 +56,10 @@ pub(crate) mod detail {
     pub(crate) const PRIORITY: &str = "grayPriority";
     /// Who has published the key, see [`origin`](super::origin).
     pub(crate) const ORIGIN: &str = "origin";
+    /// Says that the text is filled, see [`reference`](super::reference).
+    pub(crate) const REFERENCES: &str = "references";
+    /// The details that are of no use for another text.
+    pub(crate) const OF_TEXT: [&str; 2] = [ENCRYPTED_KEY, REFERENCES];
     /// The details that say who reads a variant.
     pub(crate) const RULE: [&str; 4] = [BETA_ADDRESSES, VARIANT, EXPRESSION, PRIORITY];
     /// The details that a publication can name in its parameters.
@@ -192,6 +201,8 @@ pub enum RecordKey {
     ChangeSet(u64),
     /// The variant with this name, which is not that of the beta text.
     Variant(Key, Box<str>),
+    /// A value that texts can refer to.
+    Value(ValueKey),
 }
 
 impl RecordKey {
@@ -210,7 +221,7 @@ impl RecordKey {
             Self::Current(key) => Some((key, None)),
             Self::Beta(key) => Some((key, Some(variant::BETA))),
             Self::Variant(key, name) => Some((key, Some(name))),
-            Self::Piece(..) | Self::History(..) | Self::Doubt | Self::ChangeSet(_) => None,
+            Self::Piece(..) | Self::History(..) | Self::Doubt | Self::ChangeSet(_) | Self::Value(_) => None,
         }
     }
 }
@@ -228,6 +239,7 @@ pub enum Record {
     Doubt(u64),
     ChangeSet(Arc<ChangeSet>),
     Variant(Arc<Configuration>),
+    Value(Arc<Value>),
 }
 
 impl Record {
@@ -252,6 +264,7 @@ impl Record {
             RecordKey::Variant(_, name) => {
                 matches!(self, Self::Variant(one) if **name != *variant::BETA && one.content.variant() == Some(name))
             }
+            RecordKey::Value(key) => matches!(self, Self::Value(one) if one.fits(key)),
         }
     }
 
@@ -259,7 +272,7 @@ impl Record {
     pub(crate) fn text(&self) -> Option<&Arc<Configuration>> {
         match self {
             Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(text),
-            Self::Piece(_) | Self::History(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
+            Self::Piece(_) | Self::History(_) | Self::Doubt(_) | Self::ChangeSet(_) | Self::Value(_) => None,
         }
     }
 
@@ -268,7 +281,7 @@ impl Record {
         match self {
             Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(&text.content),
             Self::History(revision) => Some(&revision.content),
-            Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
+            Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) | Self::Value(_) => None,
         }
     }
 }

@@ -37,6 +37,8 @@ pub(crate) const CHANGE_SETS: Level = TRIM;
 pub(crate) const VARIANTS: Level = TRIM;
 /// The level that has maintenances.
 pub(crate) const MAINTENANCES: Level = 6;
+/// The level that has values, and texts that are filled with them.
+pub(crate) const VALUES: Level = MAINTENANCES;
 /// The lowest level that a nacre member must know. Stored data may have any level.
 pub(crate) const FLOOR: Level = 5;
 /// The highest level that this program knows.

@@ -9,6 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::configuration::Key;
+use super::configuration::value::ValueKey;
 use super::plural::counted;
 use super::rejection::Rejection;
 use super::{GROUP_SEPARATOR, Instance, ServiceKey, group_end};
@@ -53,6 +54,8 @@ worded! {
         Incident = "incident",
         /// A request for a name that doesn't exist, while a near one does.
         Miss = "miss",
+        /// A value that configurations refer to.
+        Value = "value",
     }
 }
 
@@ -116,7 +119,7 @@ impl Kind {
     pub(crate) const OF_SERVICES: [Self; 4] = [Self::Instance, Self::Service, Self::Outage, Self::Incident];
 
     /// The kinds that release 0.2 doesn't know. It can read neither a file nor a page that has one.
-    pub(crate) const SINCE_0_3: [Self; 2] = [Self::Incident, Self::Miss];
+    pub(crate) const SINCE_0_3: [Self; 3] = [Self::Incident, Self::Miss, Self::Value];
 
     /// Whether the entries are about an incident of any form.
     pub(crate) fn is_incident(self) -> bool {
@@ -201,6 +204,14 @@ impl Subject {
     pub(crate) fn of_configuration(key: &Key) -> Self {
         let (namespace, group, name) = (key.namespace().into(), key.group().into(), key.data_id().into());
         Self { kind: Kind::Configuration, namespace, group, name }
+    }
+
+    pub(crate) fn of_value(key: &ValueKey) -> Self {
+        Self { namespace: key.namespace().into(), ..Self::named(Kind::Value, key.name()) }
+    }
+
+    pub(crate) fn value(&self) -> Option<ValueKey> {
+        (self.kind == Kind::Value).then(|| ValueKey::new(&self.namespace, &self.name))
     }
 
     pub(crate) fn names(&self) -> [&str; 3] {

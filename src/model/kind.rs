@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Row;
 use super::configuration::RecordKey;
-use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, MAINTENANCES, VARIANTS};
+use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, MAINTENANCES, VALUES, VARIANTS};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -48,6 +48,7 @@ row_kinds! {
     ChangeSets,
     Variants,
     Maintenances,
+    Values,
 }
 
 impl RowKind {
@@ -71,6 +72,7 @@ impl RowKind {
             Row::Configuration(RecordKey::Doubt, _) => RowKind::Doubt,
             Row::Configuration(RecordKey::ChangeSet(_), _) => RowKind::ChangeSets,
             Row::Configuration(RecordKey::Variant(..), _) => RowKind::Variants,
+            Row::Configuration(RecordKey::Value(_), _) => RowKind::Values,
             Row::Maintenance(..) => RowKind::Maintenances,
         }
     }
@@ -102,6 +104,7 @@ impl RowKind {
             RowKind::ChangeSets => ["change set", "change sets"],
             RowKind::Variants => ["text by tag or labels", "texts by tag or labels"],
             RowKind::Maintenances => ["maintenance", "maintenances"],
+            RowKind::Values => ["value", "values"],
         };
         if count == 1 { one } else { many }
     }
@@ -112,7 +115,7 @@ impl RowKind {
             Self::PersistentInstances | Self::Services | Self::Clusters => true,
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
-            Self::ChangeSets | Self::Variants | Self::Maintenances => true,
+            Self::ChangeSets | Self::Variants | Self::Maintenances | Self::Values => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -127,6 +130,7 @@ impl RowKind {
             Self::ChangeSets => CHANGE_SETS,
             Self::Variants => VARIANTS,
             Self::Maintenances => MAINTENANCES,
+            Self::Values => VALUES,
         }
     }
 }

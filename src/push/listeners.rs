@@ -67,6 +67,8 @@ pub(crate) struct Identity {
     pub(crate) reader: Reader,
     pub(crate) app: Box<str>,
     pub(crate) agent: Box<str>,
+    /// The user who has begun to listen.
+    pub(crate) user: Option<Arc<str>>,
     /// Whether this is a long poll, and no gRPC connection.
     pub(crate) is_poll: bool,
 }
@@ -163,8 +165,7 @@ impl Listeners {
 
     /// Wakes the listeners of the configurations that have changed.
     pub(super) fn note(&self, changes: &[Change]) {
-        for change in changes {
-            let Change::Configuration(key) = change else { continue };
+        for key in changes.iter().flat_map(Change::configurations) {
             self.note_audience(key);
             for listener in self.index.lock().of_key.get(key).iter().flat_map(|all| all.values()) {
                 let mut state = listener.state.lock();
@@ -454,6 +455,7 @@ mod tests {
             reader: Reader::with_tag(address, None),
             app: "".into(),
             agent: "".into(),
+            user: None,
             is_poll: false,
         })
     }

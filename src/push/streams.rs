@@ -334,6 +334,7 @@ impl Streams {
                 Change::Unchanged { .. }
                 | Change::Unlisted(_)
                 | Change::Configuration(_)
+                | Change::Filled(_)
                 | Change::ServiceCreated { .. }
                 | Change::ServiceRemoved { .. } => continue,
             };

@@ -151,7 +151,7 @@ impl Watchers {
                     self.make_due(Split::of_configuration(key), || Name::Configuration(key.clone()));
                 }
                 Change::Put { .. } | Change::Removed { .. } | Change::Unchanged { .. } | Change::Unlisted(_) => {}
-                Change::Presumption { .. } | Change::Maintenance { .. } => {}
+                Change::Presumption { .. } | Change::Maintenance { .. } | Change::Filled(_) => {}
                 Change::ServiceCreated { .. } | Change::Settings { .. } | Change::ServiceRemoved { .. } => {}
             }
         }

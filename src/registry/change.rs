@@ -62,6 +62,8 @@ pub enum Change {
     Unlisted(InstanceKey),
     /// Clients may now read another text under this key, or none.
     Configuration(Key),
+    /// Applications get other filled texts under these keys, whose sources have not changed.
+    Filled(Vec<Key>),
     /// An instance has begun or ceased to be presumed dead, and nothing else about it has changed. Only subscribers have
     /// to know.
     Presumption {
@@ -101,6 +103,15 @@ impl Change {
         };
         let after = matches!(self, Change::Put { .. }).then(|| slot.shown());
         Some((service, slot, Transition { before: before.map(|before| slot.show(before)), after }))
+    }
+
+    /// Returns the keys under which clients may now read another text.
+    pub(crate) fn configurations(&self) -> &[Key] {
+        match self {
+            Change::Configuration(key) => std::slice::from_ref(key),
+            Change::Filled(keys) => keys,
+            _ => &[],
+        }
     }
 
     /// Returns the service from which this change has taken an instance offline, if it has.

@@ -4,31 +4,36 @@
 //! damage to the store. The table also counts its bytes, because there is a quota for them.
 
 mod change_sets;
+mod filled;
 mod pruning;
 mod removed;
 mod texts;
+mod values;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
+use super::Change;
 use crate::error::{Refusal, Result};
-use crate::model::Row;
 use crate::model::configuration::variant::{BETA, Reader, Rule};
 use crate::model::configuration::{
-    ChangeSet, Condition, Configuration, Content, Draft, Key, NumberedPiece, Operation, Piece, Record, RecordKey,
-    Revision, Text, TextId,
+    ChangeSet, Condition, Configuration, Content, Draft, Key, Kind, NumberedPiece, Operation, Piece, Record, RecordKey,
+    Revision, Text, TextId, detail,
 };
+use crate::model::{Metadata, Row};
+pub(crate) use filled::{Filled, Filler, Used, Visible};
 use texts::{Pointer, Texts};
+pub(crate) use values::{Changed, Known, weight as value_weight};
 
 /// What a row counts for beside its names and texts, in bytes. It is about the memory that the row takes.
 const ROW_BYTES: usize = 256;
 
-/// All configurations of this node.
+/// All configurations of this node. Whoever changes them locks the filler first, and keeps it until the change is done.
 #[derive(Default)]
-pub(crate) struct Configurations(RwLock<Tables>);
+pub(crate) struct Configurations(RwLock<Tables>, Mutex<Option<Arc<dyn Filler>>>);
 
 #[derive(Default)]
 struct Tables {
@@ -48,6 +53,10 @@ struct Tables {
     change_sets: BTreeMap<u64, Arc<ChangeSet>>,
     is_used: bool,
     traces: removed::Traces,
+    values: values::Values,
+    /// The keys whose current text or variant has references.
+    referring: BTreeSet<Key>,
+    filled_bytes: usize,
 }
 
 /// Everything that belongs to one key.
@@ -58,6 +67,8 @@ struct Entry {
     variants: Box<[(Box<str>, Arc<Configuration>)]>,
     /// The entries with their numbers, the oldest first.
     history: VecDeque<(u64, Arc<Revision>)>,
+    /// What has become of those of its texts that have references.
+    filled: Box<[Arc<Filled>]>,
 }
 
 /// How many configurations there are, and how much of the quota they take.
@@ -106,6 +117,7 @@ impl Configurations {
             RecordKey::History(key, number) => tables.entries.get(key)?.revision(*number).map(Record::History),
             RecordKey::Doubt => tables.doubt_us.map(Record::Doubt),
             RecordKey::ChangeSet(number) => tables.change_sets.get(number).cloned().map(Record::ChangeSet),
+            RecordKey::Value(key) => tables.values.all.get(key).map(|known| Record::Value(known.value.clone())),
         }
     }
 
@@ -125,15 +137,18 @@ impl Configurations {
 
     /// Returns what a client reads: the first variant whose rule it matches, or else the current text. Most keys have
     /// no variant, and then `reader` is not called.
-    pub(crate) fn visible<R: Borrow<Reader>>(
-        &self,
-        key: &Key,
-        reader: impl FnOnce() -> R,
-    ) -> Option<Arc<Configuration>> {
+    pub(crate) fn visible<R: Borrow<Reader>>(&self, key: &Key, reader: impl FnOnce() -> R) -> Option<Visible> {
         let tables = self.0.read();
         let entry = tables.entries.get(key)?;
         let variant = if entry.variants.is_empty() { None } else { entry.variant_for(reader().borrow()) };
-        variant.or(entry.current.as_ref()).cloned()
+        variant.or(entry.current.as_ref()).map(|source| entry.visible(source))
+    }
+
+    /// Returns the type that a text with this `kind` and these `details` gets under a key. As in Nacos, a variant is
+    /// served with the type of its configuration, unless it names one.
+    pub(crate) fn kind_under(&self, key: &Key, kind: Kind, details: &Metadata) -> Kind {
+        let follows = kind == Kind::Text && details.get(detail::VARIANT).is_some();
+        follows.then(|| self.current(key)).flatten().map_or(kind, |current| current.content.kind)
     }
 
     /// Returns the current texts of one namespace or of all, in the order of their keys.
@@ -235,7 +250,7 @@ impl Configurations {
             betas: tables.betas,
             variants: tables.variants,
             revisions: tables.by_age.len(),
-            bytes: tables.pointer_bytes + tables.texts.bytes(),
+            bytes: tables.pointer_bytes + tables.texts.bytes() + tables.values.bytes + tables.filled_bytes,
             history_bytes: tables.history_bytes + tables.texts.history_bytes(),
         }
     }
@@ -266,14 +281,15 @@ impl Configurations {
     pub(super) fn row_count(&self) -> usize {
         let usage = self.usage();
         let tables = self.0.read();
-        let notes = tables.doubt_us.iter().count() + tables.change_sets.len();
+        let notes = tables.doubt_us.iter().count() + tables.change_sets.len() + tables.values.all.len();
         usage.current + usage.betas + usage.variants + usage.revisions + tables.texts.piece_count() + notes
     }
 
-    /// Returns the keys of all rows. The pieces come first, so a node that applies them in order has no incomplete text.
+    /// Returns the keys of all rows. Pieces and values come first, so a node that applies them in order has no incomplete text.
     pub(super) fn keys(&self) -> Vec<RecordKey> {
         let tables = self.0.read();
         let mut keys: Vec<RecordKey> = tables.texts.keys().collect();
+        keys.extend(tables.values.all.keys().cloned().map(RecordKey::Value));
         for (key, entry) in &tables.entries {
             keys.extend(entry.history.iter().map(|(number, _)| RecordKey::History(key.clone(), *number)));
             keys.extend(entry.current.as_ref().map(|_| RecordKey::Current(key.clone())));
@@ -289,21 +305,28 @@ impl Configurations {
         self.get(&key).map(|record| Row::Configuration(key, Some(record)))
     }
 
-    /// Stores a record, or removes it if `record` is `None`. Returns its key if a client may now read another text.
-    pub(super) fn apply(&self, key: RecordKey, record: Option<Record>) -> Option<Key> {
+    /// Stores a record, or removes it if `record` is `None`. Returns a change if a client may now read another text.
+    pub(super) fn apply(&self, key: RecordKey, record: Option<Record>) -> Option<Change> {
+        let turn = self.1.lock();
+        let filler = turn.as_deref();
+        let refilled = |keys: Vec<Key>| if keys.is_empty() { None } else { Some(Change::Filled(keys)) };
+        if let Some((key, variant)) = key.text() {
+            let source = record.as_ref().and_then(Record::text);
+            let filled = source.and_then(|source| self.fill_source(filler, key, source));
+            return self.0.write().put_text(key, variant, source.cloned(), filled).map(Change::Configuration);
+        }
         let mut tables = self.0.write();
         tables.is_used |= key != RecordKey::Doubt;
         match (key, record) {
-            (RecordKey::Piece(id, index), Some(Record::Piece(piece))) => tables.texts.put(id, index, Some(piece)),
-            (RecordKey::Piece(id, index), _) => tables.texts.put(id, index, None),
-            (RecordKey::Current(key), Some(Record::Current(new))) => return tables.put(key, Some(new)),
-            (RecordKey::Current(key), _) => return tables.put(key, None),
-            (RecordKey::Beta(key), Some(Record::Beta(new))) => return tables.put_variant(key, BETA, Some(new)),
-            (RecordKey::Beta(key), _) => return tables.put_variant(key, BETA, None),
-            (RecordKey::Variant(key, name), Some(Record::Variant(new))) => {
-                return tables.put_variant(key, &name, Some(new));
+            (RecordKey::Current(_) | RecordKey::Beta(_) | RecordKey::Variant(..), _) => {}
+            (RecordKey::Piece(id, index), Some(Record::Piece(piece))) => {
+                tables.texts.put(id, index, Some(piece));
+                if !tables.referring.is_empty() && tables.texts.is_readable(&id) {
+                    drop(tables);
+                    return refilled(self.fill_completed(filler, &id));
+                }
             }
-            (RecordKey::Variant(key, name), _) => return tables.put_variant(key, &name, None),
+            (RecordKey::Piece(id, index), _) => tables.texts.put(id, index, None),
             (RecordKey::History(key, number), Some(Record::History(new))) => tables.note(key, number, Some(new)),
             (RecordKey::History(key, number), _) => tables.note(key, number, None),
             (RecordKey::Doubt, Some(Record::Doubt(time_us))) => tables.doubt_us = Some(time_us),
@@ -312,6 +335,11 @@ impl Configurations {
                 drop(tables.change_sets.insert(number, new))
             }
             (RecordKey::ChangeSet(number), _) => drop(tables.change_sets.remove(&number)),
+            (RecordKey::Value(key), record) => {
+                drop(tables);
+                let value = if let Some(Record::Value(value)) = record { Some(value) } else { None };
+                return refilled(self.put_value(filler, key, value));
+            }
         }
         None
     }
@@ -350,10 +378,28 @@ impl Tables {
     fn edit<T>(&mut self, key: &Key, change: impl FnOnce(&mut Entry) -> T) -> T {
         let entry = self.entries.entry(key.clone()).or_default();
         let result = change(entry);
-        if entry.current.is_none() && entry.variants.is_empty() && entry.history.is_empty() {
+        if entry.current.is_none() && entry.variants.is_empty() && entry.history.is_empty() && entry.filled.is_empty() {
             self.entries.remove(key);
         }
         result
+    }
+
+    /// Replaces a variant, or without a name the current text. Returns the key if a client may now read another text.
+    fn put_text(
+        &mut self,
+        key: &Key,
+        variant: Option<&str>,
+        new: Option<Arc<Configuration>>,
+        filled: Option<Arc<Filled>>,
+    ) -> Option<Key> {
+        self.is_used = true;
+        let concerns_values =
+            new.as_ref().is_some_and(|new| new.content.has_references()) || self.referring.contains(key);
+        let changed = match variant {
+            Some(name) => self.put_variant(key.clone(), name, new),
+            None => self.put(key.clone(), new),
+        };
+        if concerns_values && self.keep_filled(key, filled) { Some(key.clone()) } else { changed }
     }
 
     /// Replaces a variant. Returns the key if a client may now read another text.

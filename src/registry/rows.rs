@@ -42,7 +42,9 @@ impl Table {
             RowKind::Users | RowKind::Roles | RowKind::Permissions => &[Self::Settings],
             RowKind::Subscriptions => &[Self::Subscriptions],
             RowKind::Maintenances => &[Self::Maintenances],
-            RowKind::Configurations | RowKind::BetaTexts | RowKind::Revisions => &[Self::Configurations],
+            RowKind::Configurations | RowKind::BetaTexts | RowKind::Revisions | RowKind::Values => {
+                &[Self::Configurations]
+            }
             RowKind::TextPieces | RowKind::Doubt | RowKind::ChangeSets | RowKind::Variants => &[Self::Configurations],
         }
     }

@@ -16,6 +16,7 @@ use super::journal::{JournalSettings, NotifySettings};
 use super::log::LogProperties;
 use super::metrics::MetricsSettings;
 use super::outside::{LdapSettings, OidcSettings, TrustProperties};
+use super::secrets::SecretProperties;
 use super::tls::{MemberTlsProperties, TlsProperties};
 
 /// Properties that have no effect any more, each with the reason. They are accepted with a warning, so that
@@ -72,6 +73,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         JournalSettings::KEYS,
         NotifySettings::KEYS,
         BackupSettings::KEYS,
+        SecretProperties::KEYS,
         AuthProperties::KEYS,
         GuardSettings::KEYS,
         LdapSettings::KEYS,

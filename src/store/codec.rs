@@ -14,6 +14,8 @@ use serde::de::DeserializeOwned;
 
 use super::StoreError;
 use crate::error::{Error, Result};
+use crate::model::configuration::Record;
+use crate::model::configuration::value::MAX_VALUE_BYTES;
 use crate::model::format;
 use crate::model::stored::{Origin, StoredRow};
 use crate::model::{Instance, MAX_ROW_BYTES, Row};
@@ -49,12 +51,17 @@ pub(crate) fn check_size(row: &Row) -> Result<()> {
         Row::Instance(_, Some(instance)) => bytes - format().serialized_size(&instance.version).unwrap_or_default(),
         Row::Instance(_, None) => bytes.saturating_add(TOMBSTONE_BYTES),
         Row::Service(..) | Row::Cluster(..) | Row::Setting(..) | Row::Subscription(..) => bytes,
-        Row::Configuration(..) | Row::Maintenance(..) => bytes,
+        Row::Configuration(..) | Row::Maintenance(..) => bytes.saturating_sub(uncounted(row) as u64),
     };
     if bytes <= MAX_ROW_BYTES as u64 {
         return Ok(());
     }
     Err(Error::Limit(format!("a row of {bytes} bytes is more than the {MAX_ROW_BYTES} that can be stored")))
+}
+
+/// Returns the bytes of a row that [`MAX_ROW_BYTES`] leaves out.
+fn uncounted(row: &Row) -> usize {
+    if let Row::Configuration(_, Some(Record::Value(value))) = row { value.size().min(MAX_VALUE_BYTES) } else { 0 }
 }
 
 /// Like [`check_size`], but for a row that has been stored before, and may have grown into the room for its version.
@@ -146,7 +153,7 @@ pub(super) fn push(bytes: &mut Vec<u8>, row: &Row) -> Result<()> {
     bytes.extend([0; HEAD_BYTES]);
     let written = format().serialize_into(&mut *bytes, row);
     let length = bytes.len() - start - HEAD_BYTES;
-    let fits = written.is_ok() && length <= MAX_ROW_BYTES + VERSION_BYTES;
+    let fits = written.is_ok() && length <= MAX_ROW_BYTES + VERSION_BYTES + uncounted(row);
     if !fits {
         bytes.truncate(start);
         written.map_err(|error| Error::Storage(format!("a row can't be encoded: {error}")))?;

@@ -49,7 +49,7 @@ pub(crate) struct Options {
     pub(crate) prune: bool,
     /// Leaves existing configurations alone.
     pub(crate) keep_existing: bool,
-    /// Lets an undo replace what was changed again later.
+    /// Lets an undo replace what was changed again later, and any change lock listeners out of a secret.
     pub(crate) force: bool,
     /// Refuses a file whose syntax is wrong.
     pub(crate) strict: bool,
@@ -60,6 +60,9 @@ pub(crate) struct Options {
     pub(crate) message: String,
     /// The tokens of the plan that was shown. Without them, the present plan is applied.
     pub(crate) seen: Option<Vec<String>>,
+    /// Takes texts that can't be filled. No request can ask for that.
+    #[serde(skip)]
+    pub(crate) is_preload: bool,
 }
 
 /// What an apply would change, or has changed.

@@ -15,6 +15,7 @@ use super::dump::{Dump, Dumped};
 use super::syntax;
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
+use crate::model::configuration::value::{Value, ValueKey};
 use crate::model::configuration::{Content, Dialect, Key, Kind, Text, detail};
 use crate::model::labels::Labels;
 use crate::model::pattern::matches;
@@ -51,6 +52,9 @@ pub(crate) struct Source {
     /// The namespace that a folder names as its own.
     #[serde(skip)]
     pub(crate) home: Option<String>,
+    /// The values of a backup. Only `--preload` takes them.
+    #[serde(skip)]
+    pub(crate) values: Vec<(ValueKey, std::sync::Arc<Value>)>,
 }
 
 /// Says where the lack of a text means that it should be removed.

@@ -7,12 +7,14 @@ mod formats;
 pub(crate) mod messages;
 #[cfg(test)]
 mod tests;
-mod tokens;
-mod yaml;
+pub(super) mod tokens;
+pub(super) mod yaml;
+
+use std::borrow::Cow;
 
 use serde::Serialize;
 
-use crate::model::configuration::Kind;
+use crate::model::configuration::{Kind, reference};
 
 /// The first place at which a text breaks the rules of its language.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -34,7 +36,27 @@ pub(crate) fn language(kind: Kind, data_id: &str) -> Kind {
 }
 
 /// Returns the first mistake in `text`. A blank JSON or XML text has none, because an editor begins with one.
+/// A reference counts as a word or a number, so it can stand wherever a value can.
 pub(crate) fn check(language: Kind, text: &str) -> Option<Mistake> {
+    // They differ from each other, because references may be keys.
+    let stand_in = |index: usize, length| match language {
+        Kind::Json | Kind::Toml => format!("{:<length$}", index + 1),
+        _ => format!("{index:v>length$}"),
+    };
+    check_as_written(language, &with_stand_ins(text, stand_in))
+}
+
+/// Replaces each reference with a text of the same length, which `stand_in` makes from its index and that length.
+pub(super) fn with_stand_ins(text: &str, stand_in: impl Fn(usize, usize) -> String) -> Cow<'_, str> {
+    let mut replaced = Cow::Borrowed(text);
+    for (index, (place, _)) in reference::find(text).filter(|(_, name)| name.is_some()).enumerate() {
+        replaced.to_mut().replace_range(place.clone(), &stand_in(index, place.len()));
+    }
+    replaced
+}
+
+/// Like [`check`], for a text whose references are filled.
+pub(super) fn check_as_written(language: Kind, text: &str) -> Option<Mistake> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let checked = conflict(text).and_then(|()| match language {
         Kind::Text | Kind::Html => Ok(()),
@@ -46,10 +68,16 @@ pub(crate) fn check(language: Kind, text: &str) -> Option<Mistake> {
         Kind::Toml => formats::toml(text),
     });
     let (offset, message) = checked.err()?;
+    let (line, column) = position(text, offset);
+    Some(Mistake { line, column, message: message.to_owned() })
+}
+
+/// Returns the line and the column of an offset, as a [`Mistake`] counts them.
+pub(super) fn position(text: &str, offset: usize) -> (usize, usize) {
     let (before, _) = text.split_at(text.floor_char_boundary(offset));
     let line = 1 + before.matches(['\n', '\r']).count() - before.matches("\r\n").count();
     let column = 1 + before.chars().rev().take_while(|c| !matches!(c, '\n' | '\r')).count();
-    Some(Mistake { line, column, message: message.to_owned() })
+    (line, column)
 }
 
 /// Finds what git leaves in a file that it can't merge. A line of `=` alone may underline a heading.

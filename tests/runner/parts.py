@@ -51,6 +51,7 @@ WEIGHTS = {
     "interop empty-node": 1,
     "interop java-*": 1,
     "interop one-port": 1,
+    "interop secrets": 1,
     "interop sentinel-*": 1,
     "interop spring-*": 1,
     "kits jar": 1,

@@ -268,6 +268,33 @@ def maintain(node):
     return [target("maintenances"), target("ns/instance/list", namespaceId="maintained", serviceName=PERSISTENT)]
 
 
+def refer(node):
+    """Leaves values of each kind, and texts that use them in each language. Returns the requests that read them."""
+    node.set_value("shared", ODD_TEXT, namespaceId="*")
+    node.set_value("port", "1", namespaceId="*")
+    node.set_value("secret", "first", namespaceId=LATE, secret=True)
+    for name in ("port", "gone"):
+        node.set_value(name, "8080", namespaceId=LATE)
+    node.call("DELETE", "cs/values", namespaceId=LATE, name="gone")
+    both = "${nacre.value.shared} ${nacre.value.secret}"
+    texts = {
+        "filled.yaml": f'a: "{both}" # ${{nacre.value.gone}}\nb: ${{nacre.value.port}}',
+        "filled.json": f'["{both}", ${{nacre.value.port}}]',
+        "filled.toml": f'a = "{both}"',
+        "filled.xml": f'<a b="{both}">{both}<![CDATA[{both}]]></a>',
+        "filled.properties": f"a={both}",
+        "filled": both,
+    }
+    for data_id, text in texts.items():
+        publish(node, LATE, data_id, text)
+    publish(node, LATE, "filled", "${nacre.value.secret}", tag="blue")
+    node.set_value("secret", f" {ODD_TEXT}", namespaceId=LATE)
+    keys = [config_key(LATE, data_id) for data_id in texts] + [{**config_key(LATE, "filled"), "tag": "blue"}]
+    # Unlike `/v1`, this route answers with JSON whatever the text is.
+    reads = [target("cs/config", namespaceId=LATE, **key).replace("/v1/", "/v2/") for key in keys]
+    return [target("cs/values", namespaceId=LATE), *reads]
+
+
 def change_switches(node):
     switches = {**node.get("ns/operator/switches"), "adWeightMap": {"a": 3}, "healthCheckWhiteList": ["b"]}
     for entry, value in {"batch": switches, **SWITCHES}.items():

@@ -64,6 +64,7 @@ nacre.configurations.quota-bytes=256KB
 """
 # A single node generates the key of its tokens, but members must share one.
 SHARED_KEY = base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()
+SECRETS_KEY = base64.b64encode(b"This key only seals secrets in tests of upgrades.").decode()
 CLUSTER_PROPERTIES = f"""{PROPERTIES}\
 nacos.core.auth.default.token.secret.key={SHARED_KEY}
 nacos.core.auth.server.identity.key=upgrade-test
@@ -130,7 +131,7 @@ def fill(release, program, nodes, stack):
     for namespace in NAMESPACES:
         content.change_configurations(first, namespace)
     of_level_5 = [content.exceed_quota(first), content.amend(first), content.roll_back(first), *content.vary(first)]
-    of_level_6 = content.maintain(first) if release.level >= 6 else []
+    of_level_6 = [*content.maintain(first), *content.refer(first)] if release.level >= 6 else []
     time.sleep(SETTLE_S)
     expected = {"token": first.token, "logins": content.logins(), "steps": steps, "outsiders": outsiders.log_in(first)}
     side_files.wait_for_ages(first)
@@ -250,6 +251,7 @@ def pack_story(release, name, node, properties, expected):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
+    parser.add_argument("--name", help="the folder for --unreleased, if the level has grown since its first data")
     parser.add_argument("--access", type=Path, metavar="PROGRAM")
     arguments = parser.parse_args()
     if arguments.access:
@@ -258,11 +260,12 @@ def main():
     if program := arguments.unreleased:
         program = program.resolve()
         level = int(re.search(r"format level (\d+)", subprocess.check_output([program, "--version"], text=True))[1])
-        release = Release(f"level-{level}", level)
+        release = Release(arguments.name or f"level-{level}", level)
     else:
         release = releases()[-1]
         program = release.program()
-    with outsiders.directory() as properties:
+    with outsiders.directory() as of_directory:
+        properties = of_directory + (f"nacre.secrets.key={SECRETS_KEY}\n" if release.level >= 6 else "")
         for name in ("stopped", "killed", "cluster"):
             make(release, program, name, properties)
     if arguments.unreleased:

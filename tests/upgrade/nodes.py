@@ -110,7 +110,7 @@ class Node:
         self.process.terminate()
         that(self.process.wait(LIMIT_S) == 0, f"{self.home.name} has ended with status {self.process.returncode}")
 
-    def send(self, method, path_and_query, agent=AGENT, **more_headers):
+    def send(self, method, path_and_query, agent=AGENT, body=None, **more_headers):
         """Returns the text of the answer, which must have the status 200."""
         headers = {"User-Agent": agent, **more_headers}
         if self.token:
@@ -119,7 +119,7 @@ class Node:
         try:
             connection = http.client.HTTPConnection(self.address, self.port, timeout=self.timeout_s)
             with contextlib.closing(connection):
-                connection.request(method, path_and_query, headers=headers)
+                connection.request(method, path_and_query, body, headers)
                 answer = connection.getresponse()
                 text = answer.read().decode()
         except (OSError, http.client.HTTPException) as error:
@@ -129,6 +129,10 @@ class Node:
 
     def call(self, method, path, **parameters):
         return self.send(method, target(path, **parameters))
+
+    def set_value(self, name, text, **more):
+        body = json.dumps({"name": name, "text": text, **more})
+        self.send("POST", target("cs/values"), body=body, **{"Content-Type": "application/json"})
 
     def get(self, path, **parameters):
         return json.loads(self.call("GET", path, **parameters))

@@ -11,11 +11,12 @@ use super::state::State;
 use crate::model::ServiceKey;
 use crate::model::address::ip_of;
 use crate::model::configuration::Key;
+use crate::model::configuration::value::ValueKey;
 use crate::model::journal::{Action, Entry, Kind, Subject, Suspect, Why, maintenance_detail};
 use crate::model::maintenance::{Maintenance, MaintenanceKey};
 use crate::push::audience::Deaths;
 use crate::push::listeners::Listeners;
-use crate::registry::Maintenances;
+use crate::registry::{Configurations, Maintenances, Registry};
 
 /// A change is a suspect for this many ms.
 pub(super) const SPAN_MS: u64 = 600_000;
@@ -62,21 +63,38 @@ pub(super) fn name(
     entries: &mut [Entry],
     listened: &Listened,
     changes: &[Entry],
-    maintenances: &Maintenances,
+    registry: &Registry,
 ) {
     for entry in entries.iter_mut().filter(|entry| entry.action == Action::Began) {
         let Some(key) = entry.subject.service() else { continue };
         let Some(state) = board.states.get_mut(&key) else { continue };
-        let keys = listened.get(&key).cloned().unwrap_or_default();
+        let read = listened
+            .get(&key)
+            .into_iter()
+            .flatten()
+            .flat_map(|key| subjects_of(registry.configurations(), key))
+            .collect();
         let failures_ms = failures_ms(state);
-        let lasting = lasting(maintenances, &key, failures_ms.iter().copied().min().unwrap_or(entry.time_ms));
-        let mut recent = among(changes, &key, &keys, &failures_ms);
+        let lasting =
+            lasting(registry.maintenances(), &key, failures_ms.iter().copied().min().unwrap_or(entry.time_ms));
+        let mut recent = among(changes, &key, &read, &failures_ms);
         recent.retain(|one| lasting.is_empty() || !one.change.is_about_maintenance());
         entry.hints.suspects = lasting.into_iter().chain(recent).collect();
         let of_outage = state.watch.as_mut().filter(|_| entry.subject.kind == Kind::Outage);
         of_outage.map_or(&mut state.suspects, |watch| &mut watch.suspects).clone_from(&entry.hints.suspects);
         board.changed.insert(key);
     }
+}
+
+/// Returns what decides about the text that applications read under a key: the configuration and its values.
+fn subjects_of(table: &Configurations, key: &Key) -> Vec<Subject> {
+    let mut subjects = vec![Subject::of_configuration(key)];
+    for name in table.filled_of(key).iter().flat_map(|filled| &filled.template.names) {
+        // A value of the namespace counts even if it has just given way to a shared one.
+        subjects.push(Subject::of_value(&ValueKey::new(key.namespace(), name)));
+        subjects.extend(table.value_named(key.namespace(), name).map(|(value, _)| Subject::of_value(&value)));
+    }
+    subjects
 }
 
 /// Returns the maintenances of a service that has failed at `failure_ms`. They are suspects whatever their age.
@@ -97,13 +115,12 @@ fn lasting(maintenances: &Maintenances, service: &ServiceKey, failure_ms: u64) -
     all.into_iter().take(MAX_SUSPECTS).map(suspect).collect()
 }
 
-/// Returns the suspects for the failures of `service`, whose instances have `listened` to these keys.
+/// Returns the suspects for the failures of `service`, whose instances have `listened` to these configurations and values.
 /// `changes` are ordered from the newest to the oldest.
-fn among(changes: &[Entry], service: &ServiceKey, listened: &BTreeSet<Key>, failures_ms: &[u64]) -> Vec<Suspect> {
+fn among(changes: &[Entry], service: &ServiceKey, listened: &HashSet<Subject>, failures_ms: &[u64]) -> Vec<Suspect> {
     let own = (&*service.namespace, service.group(), service.plain_name());
-    let listened: HashSet<Subject> = listened.iter().map(Subject::of_configuration).collect();
     let concerns = |Entry { subject, action, .. }: &Entry| match subject.kind {
-        Kind::Configuration => listened.contains(subject),
+        Kind::Configuration | Kind::Value => listened.contains(subject),
         Kind::Switch => true,
         _ => {
             matches!(

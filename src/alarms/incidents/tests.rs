@@ -92,7 +92,7 @@ impl Node {
     fn compare(&mut self, asked: &[ServiceKey], sights: Vec<Sight>) {
         let mut entries = self.board.compare(&self.registry, asked, sights, self.now());
         let listened = [(service(), [Key::new("prod", "G", "pay.yaml").unwrap()].into())].into();
-        suspects::name(&mut self.board, &mut entries, &listened, &self.changes, self.registry.maintenances());
+        suspects::name(&mut self.board, &mut entries, &listened, &self.changes, &self.registry);
         self.publish(&entries);
     }
 

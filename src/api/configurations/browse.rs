@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::search::{Found, Query, search};
 use super::{check_readable, may};
 use crate::api::{Admitted, App};
-use crate::auth::access::{Access, Action, Names, matches};
+use crate::auth::access::{Access, Action, Names, is_for_secrets, matches};
 use crate::error::Result;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::{Configuration, Key};
@@ -58,7 +58,10 @@ pub(crate) fn may_write_in(app: &App, admitted: &Admitted, namespace: &str) -> b
     }
     let permits = |pattern: &str, actions: &str| {
         let namespaces = pattern.split(':').next().filter(|part| !part.is_empty()).unwrap_or(DEFAULT_NAMESPACE);
-        actions.contains('w') && matches(namespaces, namespace) && !pattern.contains(":naming/")
+        actions.contains('w')
+            && matches(namespaces, namespace)
+            && !pattern.contains(":naming/")
+            && !is_for_secrets(pattern)
     };
     let settings = app.registry.settings();
     admitted

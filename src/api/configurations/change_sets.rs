@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::plan::{self, Prepared};
-use super::publish::{self, Publisher};
+use super::publish::{self, Checks, Publisher};
 use super::{check_serving, goals, has_doubt, may, require, shared, texts};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
@@ -43,7 +43,8 @@ pub(crate) async fn apply(app: &Arc<App>, by: &Publisher, request: Bytes) -> Res
     if let Some(seen) = options.seen {
         compare(app, &prepared, &seen)?;
     }
-    carry_out(app, by, prepared).await
+    let checks = if options.force { Checks::Forced } else { by.checks };
+    carry_out(app, &Publisher { checks, ..by.clone() }, prepared).await
 }
 
 async fn prepare(app: &Arc<App>, by: &Publisher, request: Bytes, applies: bool) -> Result<(Prepared, Options)> {
@@ -222,8 +223,7 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, keys: Vec<Ke
 pub(crate) fn audience(app: &App, replies: Replies) -> Audience {
     let survey = replies.join(app);
     let listeners = survey.listeners.into_iter().map(|(_, one)| {
-        let visible = app.registry.configurations().visible(&one.key, || one.reader());
-        let is_current = visible.map_or(one.md5.is_empty(), |found| found.content.text.md5.is(&one.md5));
+        let is_current = one.has_newest(app);
         Listener { key: one.key.to_string(), address: one.address.to_string(), app: one.app, is_current }
     });
     let awaited = survey.awaited_listeners.iter().map(|(key, address)| match address {

@@ -12,8 +12,8 @@ pub(super) fn unnamed<'a>(
     text: Text,
     named: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Metadata {
-    // The key of an encrypted text is of no use for another one.
-    let stays = |(name, _): &(&str, &str)| *name != detail::ENCRYPTED_KEY || before.is_some_and(|one| one.text == text);
+    let stays =
+        |(name, _): &(&str, &str)| !detail::OF_TEXT.contains(name) || before.is_some_and(|one| one.text == text);
     before.into_iter().flat_map(|before| before.details.iter()).filter(stays).chain(named).collect()
 }
 

@@ -7,10 +7,11 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{check_serving, require, unknown};
+use super::{check_serving, may, require, unknown};
 use crate::api::current::{self, Standing};
 use crate::api::kit::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
+use crate::api::values::rights;
 use crate::api::{Admitted, App, former};
 use crate::auth::access::Action;
 use crate::error::{Error, Result, one_line};
@@ -18,6 +19,7 @@ use crate::model::Metadata;
 use crate::model::configuration::Key;
 use crate::model::configuration::variant::Reader;
 use crate::push::listeners::{Identity, Listener, MAX_KEYS, Watch, too_many_keys};
+use crate::registry::Visible;
 
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
 const MAX_NAME_CHARS: usize = 200;
@@ -26,11 +28,24 @@ const MAX_NAME_CHARS: usize = 200;
 pub(crate) type Cached = (Watch, String);
 
 /// Creates a listener without any keys. `names` are those of the client's application and library.
-pub(crate) fn open(app: &App, peer: IpAddr, reader: Reader, names: [&str; 2], is_poll: bool) -> Listener {
+pub(crate) fn open(
+    app: &App,
+    (admitted, peer): (&Admitted, IpAddr),
+    reader: Reader,
+    names: [&str; 2],
+    is_poll: bool,
+) -> Listener {
     let [application, agent] = names.map(|name| name.chars().take(MAX_NAME_CHARS).collect::<String>().into());
     let peer = crate::net::connections::network_of(peer);
     let reader = Reader { address: reader.address.to_canonical(), ..reader };
-    app.push.listeners().open(Identity { peer, reader, app: application, agent, is_poll })
+    app.push.listeners().open(Identity {
+        peer,
+        reader,
+        app: application,
+        agent,
+        user: admitted.user().cloned(),
+        is_poll,
+    })
 }
 
 /// Fails if one request names more keys than a listener may have.
@@ -44,7 +59,7 @@ pub(crate) fn listen(app: &App, admitted: &Admitted, listener: &Listener, cached
     check_serving(app, admitted)?;
     listener.add(cached)?;
     app.former.arrival.notify_one();
-    outdated(app, listener, admitted.standing(), cached.iter())
+    outdated(app, (admitted, listener), admitted.standing(), cached.iter())
 }
 
 /// Like [`listen`], for a long poll. It has to [`wait`] next if nothing has changed.
@@ -62,7 +77,8 @@ pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, ca
     loop {
         let due = listener.due().await;
         let standing = current::standing(app).await;
-        let changed = outdated(app, listener, standing, cached.iter().filter(|(watch, _)| due.contains(watch)))?;
+        let changed =
+            outdated(app, (admitted, listener), standing, cached.iter().filter(|(watch, _)| due.contains(watch)))?;
         changed.iter().try_for_each(|watch| require(app, admitted, Action::Read, &watch.key))?;
         if !changed.is_empty() {
             recovery::note_poll(app, keys(cached));
@@ -74,18 +90,19 @@ pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, ca
 /// Returns the keys under which this node has another text than the client, unless the client's may be the later one.
 fn outdated<'h>(
     app: &App,
-    listener: &Listener,
+    (admitted, listener): (&Admitted, &Listener),
     standing: Standing,
     cached: impl Iterator<Item = &'h Cached>,
 ) -> Result<Vec<Watch>> {
     let table = app.registry.configurations();
     let is_outdated = |(watch, md5): &&Cached| match table.visible(&watch.key, || &listener.identity().reader) {
+        Some(found) if !can_read(app, admitted, &watch.key, &found) || found.is_had_as(md5) => false,
         // The client couldn't read an incomplete text, and would ask again without a pause.
-        Some(found) if found.content.text.md5.is(md5) || !table.is_complete(&found.content.text) => false,
+        Some(found) if !table.is_complete(&found.source().content.text) => false,
         // After damage, only the history shows that the client's text is an earlier one.
         Some(found) => {
             let had = |variant| table.has_had(&watch.key, variant, md5);
-            let variant = found.content.variant();
+            let variant = found.source().content.variant();
             // A variant takes the place of the current text, so its readers may have that.
             let had_current = || had(None) || table.current(&watch.key).is_some_and(|one| one.content.text.md5.is(md5));
             !table.doubts(&watch.key) || md5.is_empty() || had(variant) || variant.is_some() && had_current()
@@ -102,6 +119,18 @@ fn outdated<'h>(
     let outdated: Vec<Watch> = cached.filter(is_outdated).map(|(watch, _)| watch.clone()).collect();
     // After an error the client asks again, maybe another member.
     if outdated.is_empty() || standing == Standing::Current { Ok(outdated) } else { Err(standing.refusal()) }
+}
+
+/// Whether a text is filled, and the caller has the right to its secrets. Otherwise its listener hears nothing of it.
+#[inline]
+fn can_read(app: &App, admitted: &Admitted, key: &Key, text: &Visible) -> bool {
+    rights::lets_hear(app, admitted, key, text) && text.delivered().is_ok()
+}
+
+/// Whether a listener is told that a key has changed. It isn't if it couldn't read what is there now.
+pub(crate) fn may_hear(app: &App, admitted: &Admitted, listener: &Listener, key: &Key) -> bool {
+    let found = || app.registry.configurations().visible(key, || &listener.identity().reader);
+    may(app, admitted, Action::Read, key) && found().is_none_or(|found| can_read(app, admitted, key, &found))
 }
 
 /// Fails if the stale text with this `md5` could lead a listener back from the one that it has. A client that
@@ -133,15 +162,28 @@ pub(crate) struct Listening {
     pub(crate) app: String,
     /// Name and version of the client's library.
     pub(crate) agent: String,
-    /// The MD5 of the text that the client has. It is empty if the client has none.
+    /// The MD5 of the text that the client has. It is empty if the client has none, or if it might help to guess a secret.
     pub(crate) md5: String,
     /// Whether that is the text that the client would read now.
     pub(crate) is_current: bool,
     #[serde(default)]
     pub(crate) labels: Metadata,
+    #[serde(default)]
+    pub(crate) user: Option<String>,
+    /// Whether the client has a text whose MD5 is left out.
+    #[serde(default)]
+    pub(crate) has_hidden_text: bool,
 }
 
 impl Listening {
+    /// Whether the client has the text that it would read at this node, which may be ahead of the one that it listens to.
+    pub(crate) fn has_newest(&self, app: &App) -> bool {
+        match app.registry.configurations().visible(&self.key, || self.reader()) {
+            Some(found) => found.listed().md5.is(&self.md5),
+            None => self.md5.is_empty() && !self.has_hidden_text,
+        }
+    }
+
     pub(crate) fn reader(&self) -> Reader {
         Reader { address: self.address, labels: self.labels.clone() }
     }
@@ -156,16 +198,33 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, key: Key) ->
 /// Describes the listeners of this node, of one key or at one address. This is slow work.
 pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpAddr>) -> Vec<Listening> {
     app.push.listeners().describe(key, |key, identity, md5| {
-        address.is_none_or(|address| address.to_canonical() == identity.reader.address).then(|| Listening {
+        if address.is_some_and(|address| address.to_canonical() != identity.reader.address) {
+            return None;
+        }
+        let shown = shown_md5(app, identity, key, md5);
+        Some(Listening {
             key: key.clone(),
             address: identity.reader.address,
             labels: identity.reader.labels.clone(),
             app: identity.app.to_string(),
             agent: identity.agent.to_string(),
-            md5: md5.to_owned(),
+            user: identity.user.as_deref().map(str::to_owned),
+            has_hidden_text: shown.is_none(),
+            md5: shown.unwrap_or_default(),
             is_current: is_current(app, identity, key, md5),
         })
     })
+}
+
+/// Returns what people see in the place of a listener's `md5`. That of a text with a secret would help to guess it. An
+/// earlier filled text is gone, so it may have had one.
+fn shown_md5(app: &App, identity: &Identity, key: &Key, md5: &str) -> Option<String> {
+    let table = app.registry.configurations();
+    match table.visible(key, || &identity.reader) {
+        Some(found) if found.is_had_as(md5) => Some(found.listed().md5.hex()),
+        _ if !md5.is_empty() && table.has_had_references(key) => None,
+        _ => Some(md5.to_owned()),
+    }
 }
 
 /// Returns the listeners of a key that this node had before its start and misses, beside those that are `present`.
@@ -177,5 +236,5 @@ pub(in crate::api) fn awaited(app: &App, key: &Key, present: &[Listening]) -> Ve
 /// Whether the text with this `md5` is the one that a listener would read now.
 pub(crate) fn is_current(app: &App, identity: &Identity, key: &Key, md5: &str) -> bool {
     let visible = app.registry.configurations().visible(key, || &identity.reader);
-    visible.map_or(md5.is_empty(), |found| found.content.text.md5.is(md5))
+    visible.map_or(md5.is_empty(), |found| found.is_had_as(md5))
 }

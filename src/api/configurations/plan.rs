@@ -11,12 +11,14 @@ use super::goals::{self, Goal};
 use super::hotfixes::Applies;
 use super::publish::{DRAFT_BYTES, Publication};
 use super::{change_sets, diff, keep, may, texts};
+use crate::api::values::browse::flaw_of;
+use crate::api::values::check::Trial;
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
 use crate::model::configuration::variant::title_of;
-use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail};
+use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail, reference};
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::change_set::{Action, Entry, Field, Options, Origin, Plan};
 use crate::wire::configuration::limits::{self, details_bytes};
@@ -173,10 +175,14 @@ impl Planner<'_> {
         self.names_bytes += GUARD_BYTES + key.as_str().len();
         self.prepared.terms.guards.push((key.clone(), version));
         if entry.action == Action::Unchanged {
+            entry.warnings.extend(flaw_of(self.app, &key).map(|flaw| format!("applications can't read it: {flaw}")));
             return Ok(());
         }
         self.describe(entry, &key, (before, after.as_ref()), wanted.as_ref());
         self.check(entry, &key, (before, after.as_ref()), wanted.as_ref())?;
+        if let Some(after) = after.as_ref().filter(|after| after.has_references()) {
+            self.check_references(entry, &key, after, wanted.as_ref())?;
+        }
         self.prepare(key, before, after, wanted);
         Ok(())
     }
@@ -201,7 +207,7 @@ impl Planner<'_> {
         }
         let kind = wanted.kind.or(before.map(|before| before.kind)).unwrap_or_else(|| Kind::of_file(&wanted.data_id));
         let details = keep::unnamed(before, text, wanted.details.iter().map(|(name, value)| (&**name, &**value)));
-        let content = without_empty(&Content { text, kind, details });
+        let content = without_empty(&Content { text, kind, details: reference::marked(details, &wanted.text) });
         limits::check_storable(&content.details).map(|()| (content, wanted))
     }
 
@@ -276,6 +282,20 @@ impl Planner<'_> {
                 Ok(())
             }
         }
+    }
+
+    /// Fails if a text can't be filled with the values of its namespace.
+    fn check_references(&self, entry: &mut Entry, key: &Key, after: &Content, wanted: Option<&Wanted>) -> Result<()> {
+        if self.applies.is_none() {
+            entry.warnings.push("its values are not rolled back, so it is filled with those of today".into());
+        }
+        let source = wanted.map_or_else(|| texts::string(self.app, &after.text), |wanted| Ok(wanted.text.clone()))?;
+        match Trial::of(self.app.registry.configurations(), key, after.kind, &source).outcome {
+            Ok(_) => {}
+            Err(flaw) if self.options.is_preload => entry.warnings.push(flaw.to_string()),
+            Err(flaw) => return Err(Error::Input(flaw.to_string())),
+        }
+        Ok(())
     }
 
     fn prepare(&mut self, key: Key, before: Option<&Content>, after: Option<Content>, wanted: Option<Wanted>) {

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::publish::Publisher;
+use super::publish::{Checks, Publisher};
 use super::{change_sets, plan, shared};
 use crate::api::current::is_current;
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, values};
 use crate::error::Result;
 use crate::model::Row;
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER};
-use crate::model::configuration::RecordKey;
+use crate::model::configuration::{Record, RecordKey};
 use crate::model::settings::SettingKey;
 use crate::wire::change_set::{Options, Origin};
 use crate::wire::source::{Choice, Source};
@@ -34,11 +34,12 @@ pub(crate) struct Preload {
 }
 
 /// Whether the node has anything that a client or an operator has given it. The first administrator doesn't count, nor
-/// do pieces that an interrupted attempt has left. A new cluster may get instances before it can agree on anything.
+/// do pieces and values that an interrupted attempt has left. A new cluster may get instances before it can agree on anything.
 pub(crate) fn has_data(app: &App) -> bool {
     let is_given = |row: &Row| match row {
         Row::Setting(SettingKey::User(user), _) => **user != *ADMIN_USER,
         Row::Setting(SettingKey::Role { role, user }, _) => (&**role, &**user) != (ADMIN_ROLE, ADMIN_USER),
+        Row::Configuration(_, Some(Record::Value(value))) => value.modified.user.as_deref() != Some(AUTHOR),
         Row::Configuration(key, _) => !matches!(key, RecordKey::Piece(..)),
         Row::Setting(..)
         | Row::Instance(..)
@@ -85,11 +86,17 @@ pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future
 }
 
 /// Stores the texts. In a cluster, [`of_cluster`] does this.
-pub(crate) async fn fill(app: &Arc<App>, Preload { path, source }: Preload) -> Result<()> {
+pub(crate) async fn fill(app: &Arc<App>, Preload { path, mut source }: Preload) -> Result<()> {
     let own = Ipv4Addr::LOCALHOST.into();
     let admitted = Admitted::of_node(AUTHOR).at(own);
-    let by = Publisher { admitted, peer: own, address: own, named_user: Some(AUTHOR.into()) };
-    let options = Options { message: path.chars().take(200).collect(), keep_existing: true, ..Options::default() };
+    let by = Publisher { admitted, peer: own, address: own, named_user: Some(AUTHOR.into()), checks: Checks::Preload };
+    values::change::preload(app, &by, &std::mem::take(&mut source.values)).await?;
+    let options = Options {
+        message: path.chars().take(200).collect(),
+        keep_existing: true,
+        is_preload: true,
+        ..Options::default()
+    };
     let (node, admitted) = (Arc::clone(app), by.admitted.clone());
     let work = move || plan::make(&node, &admitted, Origin::Texts(source.into()), Choice::default(), &options);
     let plan = change_sets::carry_out(app, &by, shared(app).workers.run(own, work).await??).await?;

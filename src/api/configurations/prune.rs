@@ -133,7 +133,7 @@ async fn look(app: &App, suspects: &mut BTreeSet<TextId>) -> bool {
 }
 
 /// Removes history if the quota is exceeded after a publication of `added` bytes. After a failure, a later call does that.
-pub(super) async fn make_room(app: &App, added: usize) {
+pub(in crate::api) async fn make_room(app: &App, added: usize) {
     if let Err(error) = shared(app).pruner.make_room(app, added).await {
         tracing::debug!(%error, "the history exceeds the quota for now");
     }

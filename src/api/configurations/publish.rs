@@ -16,6 +16,8 @@ use tokio::time::Instant;
 use super::texts::SMALL_BYTES;
 use super::{hotfixes, keep, prune, require, revision, search, shared, variants};
 use crate::api::room::{self, Quota};
+use crate::api::values::check::{self, Approval};
+use crate::api::values::is_tried_again;
 use crate::api::{self, Admitted, App, current};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
@@ -23,6 +25,7 @@ use crate::model::Metadata;
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::{
     Condition, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text, detail, origin,
+    reference,
 };
 use crate::wire::configuration::Original;
 use crate::wire::configuration::limits::{self, details_bytes};
@@ -47,6 +50,17 @@ pub(crate) struct Publisher {
     pub(crate) address: IpAddr,
     /// The user that the request names. The history shows it if the caller has no login.
     pub(crate) named_user: Option<String>,
+    pub(crate) checks: Checks,
+}
+
+/// Says which checks of values and secrets a change has to pass.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Checks {
+    All,
+    /// It may drop the reference to a secret, and lock listeners out of one.
+    Forced,
+    /// It may also store texts that can't be filled.
+    Preload,
 }
 
 /// A text that a caller wants to publish. It is a variant if the details have a rule.
@@ -58,7 +72,7 @@ pub(crate) struct Publication {
 }
 
 impl Publisher {
-    pub(super) fn signature(&self, app: &App) -> Signature {
+    pub(in crate::api) fn signature(&self, app: &App) -> Signature {
         let named = self.named_user.as_deref().map(str::trim).filter(|name| !name.is_empty());
         let named = named.map(|name| name.chars().take(MAX_USER_CHARS).collect::<String>().into());
         let (user, address) = (self.admitted.user().cloned().or(named), self.address.to_canonical());
@@ -67,7 +81,7 @@ impl Publisher {
         Signature { time_us, user, address }
     }
 
-    pub(super) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
+    pub(in crate::api) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
         api::change(app, &self.admitted, Command::Configuration(change)).await
     }
 }
@@ -103,6 +117,7 @@ pub(crate) async fn publish(
     for publication in &publications {
         require(app, &by.admitted, Action::Write, &publication.key)?;
         publication.check()?;
+        check::require_kept_secrets(app, by, publication).await?;
     }
     let (drafts, pieces) = packed(app, by, publications).await?;
     check_drafts(&drafts)?;
@@ -128,6 +143,7 @@ pub(super) async fn packed(
 fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
     let (mut drafts, mut pieces, mut packed) = (Vec::new(), Vec::new(), HashSet::new());
     for Publication { key, text, kind, details } in publications {
+        let details = reference::marked(details, &text);
         let (text, its_pieces) = Text::pack(&text);
         if packed.insert(text.id) {
             pieces.extend(its_pieces);
@@ -234,20 +250,56 @@ pub(super) async fn commit(
     {
         return Err(Error::Input(format!("dataId and group may not begin or end with a blank: '{key}'")));
     }
+    if !drafts.iter().any(|draft| draft.content.has_references()) {
+        return store(app, by, (&drafts, &pieces), &condition, terms.as_ref(), None).await;
+    }
+    let with_references = async {
+        let mut attempts = 0;
+        loop {
+            let approval = check::approve(app, by, (&drafts, &pieces), &condition).await?;
+            let outcome = store(app, by, (&drafts, &pieces), &condition, terms.as_ref(), Some(approval)).await;
+            if !is_tried_again(&outcome, &mut attempts).await {
+                return outcome;
+            }
+        }
+    };
+    // Other publications needn't carry the state of this one.
+    Box::pin(with_references).await
+}
+
+/// Carries out a publication that has been checked. One with references needs an `approval`.
+async fn store(
+    app: &App,
+    by: &Publisher,
+    (drafts, pieces): (&[Draft], &[NumberedPiece]),
+    condition: &Condition,
+    terms: Option<&Terms>,
+    approval: Option<Approval<'_>>,
+) -> Result<Outcome> {
+    let table = app.registry.configurations();
     let complete: HashSet<_> =
         drafts.iter().map(|one| one.content.text).filter(|text| table.is_complete(text)).map(|text| text.id).collect();
     let new: Vec<NumberedPiece> = pieces.iter().filter(|(id, ..)| !complete.contains(id)).cloned().collect();
     let replaces = matches!(condition, Condition::Overwrite | Condition::Md5(_));
     let _turn = if store_size(&new) > PIECES_BYTES { Some(shared(app).storing.lock().await) } else { None };
-    let removals = terms.as_ref().map_or(&[][..], |terms| &terms.removals);
-    let promise = Promise::make(app, table.growth(&drafts, &new, replaces, removals), store_size(&new))?;
-    let unpaid = table.added_by(&drafts, &new, &condition, terms.is_some());
-    let mut sender =
-        Sender { app, by, terms, unpaid, grows: promise.bytes > 0, patient_until: Instant::now() + room::SHORT_WAIT };
-    let mut outcome = sender.send(&drafts, &new, &condition).await;
+    let removals = terms.map_or(&[][..], |terms| &terms.removals);
+    let filled = approval.as_ref().map_or(0, |approval| approval.growth);
+    let checked = approval.as_ref().map(|approval| approval.version);
+    let promise = Promise::make(app, table.growth(drafts, &new, replaces, removals) + filled, store_size(&new))?;
+    let unpaid = table.added_by(drafts, &new, condition, terms.is_some()) + filled;
+    let mut sender = Sender {
+        app,
+        by,
+        terms,
+        checked,
+        unpaid,
+        grows: promise.bytes > 0,
+        patient_until: Instant::now() + room::SHORT_WAIT,
+    };
+    let mut outcome = sender.send(drafts, &new, condition).await;
     if outcome.as_ref().is_err_and(|error| Refusal::of(error) == Some(Refusal::MissingPiece)) && !pieces.is_empty() {
         // A text that was there has been pruned meanwhile.
-        outcome = sender.send(&drafts, &pieces, &condition).await;
+        outcome = sender.send(drafts, pieces, condition).await;
     }
     let is_refused = outcome
         .as_ref()
@@ -258,7 +310,7 @@ pub(super) async fn commit(
     let outcome = outcome?;
     shared(app).publications.add(match &outcome {
         Outcome::Done | Outcome::Applied(_) => drafts.len(),
-        Outcome::Taken(skipped) if condition == Condition::Skip => drafts.len().saturating_sub(skipped.len()),
+        Outcome::Taken(skipped) if *condition == Condition::Skip => drafts.len().saturating_sub(skipped.len()),
         _ => 0,
     });
     // The history gives way afterwards, because a refused publication must change nothing.
@@ -284,7 +336,9 @@ pub(super) fn check_drafts(drafts: &[Draft]) -> Result<()> {
 struct Sender<'a> {
     app: &'a App,
     by: &'a Publisher,
-    terms: Option<Terms>,
+    terms: Option<&'a Terms>,
+    /// The version of the values that its references were checked against.
+    checked: Option<u64>,
     /// The bytes of the publication for which no history has made room yet.
     unpaid: usize,
     grows: bool,
@@ -314,9 +368,13 @@ impl Sender<'_> {
         }
         self.wait_for_room().await?;
         let (pieces, drafts, condition, signature) = (waiting, drafts.to_vec(), condition.clone(), by.signature(app));
-        let change = match self.terms.clone().map(Box::new) {
+        let change = match self.terms.cloned().map(Box::new) {
             Some(terms) => ConfigurationChange::Apply { pieces, drafts, condition, by: signature, terms },
             None => ConfigurationChange::Publish { pieces, drafts, condition, by: signature },
+        };
+        let change = match self.checked {
+            Some(version) => ConfigurationChange::Checked(version, Box::new(change)),
+            None => change,
         };
         by.run(app, change).await
     }
@@ -332,7 +390,7 @@ fn store_size(pieces: &[NumberedPiece]) -> usize {
 }
 
 /// A part of the quota that a publication under way will take.
-struct Promise<'a> {
+pub(in crate::api) struct Promise<'a> {
     all: &'a AtomicUsize,
     bytes: usize,
 }
@@ -340,7 +398,7 @@ struct Promise<'a> {
 impl<'a> Promise<'a> {
     /// Fails if `bytes` more don't fit into the quota even without any history, or if the disk can't carry the
     /// `new_bytes` of the publication beside the texts that it replaces.
-    fn make(app: &'a App, bytes: usize, new_bytes: usize) -> Result<Self> {
+    pub(in crate::api) fn make(app: &'a App, bytes: usize, new_bytes: usize) -> Result<Self> {
         let (all, Quota { bytes: quota, peak_bytes, limited_by }) = (&shared(app).promised_bytes, app.quota());
         let (others, promise) = (all.fetch_add(bytes, Ordering::SeqCst), Self { all, bytes });
         let taken = app.registry.configurations().usage().text_bytes() + others;

@@ -11,9 +11,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::shared;
-use crate::api::App;
+use crate::api::values::rights;
+use crate::api::{Admitted, App};
 use crate::error::{Error, Result};
-use crate::model::configuration::{Text, TextId};
+use crate::model::configuration::{Configuration, Key, Text, TextId};
+use crate::registry::Visible;
 use crate::wire::answer::Envelope;
 
 /// A text of up to this many bytes is small. Packing or unpacking it takes less than a millisecond.
@@ -67,9 +69,13 @@ pub(crate) fn string(app: &App, text: &Text) -> Result<String> {
 pub(crate) fn unpack(app: &App, text: &Text, form: Form) -> Result<Vec<u8>> {
     match form {
         Form::Plain => text.unpack(&app.registry.configurations().pieces(&text.id)).ok_or_else(incomplete),
-        Form::Json(envelope) if text.size() <= SMALL_BYTES => Ok(envelope.print_short(&string(app, text)?)),
-        Form::Json(envelope) => envelope.print(&string(app, text)?),
+        Form::Json(envelope) => in_envelope(&envelope, &string(app, text)?),
     }
+}
+
+#[inline]
+fn in_envelope(envelope: &Envelope, text: &str) -> Result<Vec<u8>> {
+    if text.len() <= SMALL_BYTES { Ok(envelope.print_short(text)) } else { envelope.print(&text) }
 }
 
 /// Returns a text of any size for the client whose connection comes from `peer`.
@@ -77,15 +83,85 @@ pub(crate) async fn load(app: &Arc<App>, peer: IpAddr, text: Text, form: Form) -
     if text.size() <= SMALL_BYTES {
         return unpack(app, &text, form).map(Bytes::from);
     }
-    let place = (text.id, form.clone());
+    share(app, peer, (text.id, form), move |app, form| unpack(app, &text, form)).await
+}
+
+/// Returns the large text in `place`. Unless another reader has it, a worker has to `make` it.
+async fn share(
+    app: &Arc<App>,
+    peer: IpAddr,
+    place: Place,
+    make: impl FnOnce(&App, Form) -> Result<Vec<u8>> + Send + 'static,
+) -> Result<Bytes> {
     if let Some(bytes) = shared(app).unpacked.get(&place) {
         return Ok(bytes);
     }
     let node = Arc::clone(app);
     let work = move || {
-        let unpacked = &shared(&node).unpacked;
+        let (unpacked, form) = (&shared(&node).unpacked, place.1.clone());
         // Another reader may have had its turn meanwhile.
-        unpacked.get(&place).map_or_else(|| Ok(unpacked.keep(place, unpack(&node, &text, form)?)), Ok)
+        unpacked.get(&place).map_or_else(|| Ok(unpacked.keep(place, make(&node, form)?)), Ok)
     };
     shared(app).workers.run(peer, work).await?
+}
+
+/// A text that an application gets. It is filled, and the application has the right to its secrets.
+pub(crate) enum Delivery {
+    Stored(Arc<Configuration>),
+    Filled(Arc<(Configuration, String)>),
+}
+
+impl Delivery {
+    pub(super) fn of(app: &App, admitted: &Admitted, key: &Key, found: Visible) -> Result<Self> {
+        rights::require_read(app, admitted, key, &found)?;
+        match found {
+            Visible::Stored(stored) => Ok(Self::Stored(stored)),
+            Visible::Filled(filled) => match &filled.outcome {
+                Ok(text) => Ok(Self::Filled(text.clone())),
+                Err(flaw) => Err(Error::Unavailable(format!("{key} is unavailable: {flaw}"))),
+            },
+        }
+    }
+
+    /// Like [`of`](Self::of), but only for a small text, and without a reason if there is none.
+    #[inline]
+    pub(super) fn if_small(app: &App, admitted: &Admitted, key: &Key, found: Visible) -> Option<Self> {
+        let delivery = match found {
+            Visible::Stored(stored) => Self::Stored(stored),
+            Visible::Filled(_) if rights::forbidden(app, admitted, key, &found).is_some() => return None,
+            Visible::Filled(filled) => Self::Filled(filled.outcome.as_ref().ok()?.clone()),
+        };
+        if delivery.described().content.text.size() <= SMALL_BYTES { Some(delivery) } else { None }
+    }
+
+    #[inline]
+    pub(crate) fn described(&self) -> &Configuration {
+        match self {
+            Self::Stored(stored) => stored,
+            Self::Filled(filled) => &filled.0,
+        }
+    }
+
+    /// Returns the text in a form. If it isn't small, call this only on a thread for slow work.
+    #[inline]
+    pub(crate) fn unpack(&self, app: &App, form: Form) -> Result<Vec<u8>> {
+        match (self, form) {
+            (Self::Stored(stored), form) => unpack(app, &stored.content.text, form),
+            (Self::Filled(filled), Form::Plain) => Ok(filled.1.as_bytes().to_vec()),
+            (Self::Filled(filled), Form::Json(envelope)) => in_envelope(&envelope, &filled.1),
+        }
+    }
+
+    /// Returns the text, whatever its size, for the client whose connection comes from `peer`.
+    pub(crate) async fn load(&self, app: &Arc<App>, peer: IpAddr, form: Form) -> Result<Bytes> {
+        let text = self.described().content.text;
+        match self {
+            _ if text.size() <= SMALL_BYTES => self.unpack(app, form).map(Bytes::from),
+            Self::Stored(_) => load(app, peer, text, form).await,
+            Self::Filled(filled) => {
+                let own = Self::Filled(filled.clone());
+                share(app, peer, (text.id, form), move |app, form| own.unpack(app, form)).await
+            }
+        }
+    }
 }

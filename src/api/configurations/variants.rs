@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::listen::Listening;
 use super::publish::{self, Publisher};
 use super::{check_readable, keep, require};
+use crate::api::values::rights::{Exposure, refuse_lockouts};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
 use crate::error::Result;
@@ -34,7 +35,7 @@ pub(crate) fn names(app: &App, key: &Key) -> Vec<String> {
 /// Returns the name of the variant that a listener is meant to read.
 pub(crate) fn read_by(app: &App, listener: &Listening) -> Option<String> {
     let visible = app.registry.configurations().visible(&listener.key, || listener.reader())?;
-    visible.content.variant().map(Into::into)
+    visible.source().content.variant().map(Into::into)
 }
 
 /// Whether a listener would read the variant with this `rule`, if that were published now.
@@ -58,6 +59,7 @@ pub(super) fn with_name(Draft { key, content }: Draft) -> Draft {
 /// Removes a variant, so that its clients read another text. It is no error if there is none.
 pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
+    refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, Some(name), None)]).await?;
     by.run(app, ConfigurationChange::EndVariant(key, name.into(), by.signature(app))).await.map(drop)
 }
 
@@ -65,6 +67,7 @@ pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str) -> Resu
 pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
+    refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, None, Some(name))]).await?;
     let table = app.registry.configurations();
     // `Promote` copies the type and the details from the variant, which would undo later changes of them in the text
     // for all clients. So the variant is first published again with those changes.

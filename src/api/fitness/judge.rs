@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::cluster::links::Link;
 use crate::consensus::DISMISSED;
+use crate::model::configuration::value::KeyId;
 use crate::model::member::OUTDATED;
 
 /// How long the committer may stand still, and how long most members may be out of touch, in ms.
@@ -35,6 +36,8 @@ pub(crate) enum Trouble {
     Separate,
     CutOff,
     Unreached,
+    /// Another member has the key of a secret, and this one doesn't.
+    SecretKey,
     Starting,
 }
 
@@ -55,6 +58,7 @@ impl fmt::Display for Trouble {
             }
             Self::CutOff => "most members don't answer this one",
             Self::Unreached => "the other members can't reach this one",
+            Self::SecretKey => "this member lacks a key for secrets that another has; give it the same keys",
             Self::Starting => "this member is not in touch with the others yet",
         })
     }
@@ -86,6 +90,8 @@ pub(super) struct Signs {
     pub(super) links: Vec<Option<Link>>,
     /// Whether no peer counts, so that the links are those to the listed nodes of another cluster.
     pub(super) is_separate: bool,
+    /// The keys that stored secrets need, and this member lacks.
+    pub(super) lacking_keys: Vec<KeyId>,
 }
 
 impl Signs {
@@ -119,6 +125,11 @@ impl Signs {
         } else {
             (!is_reached && links().any(|link| link.pulse().is_some())).then_some(Trouble::Unreached)
         }
+    }
+
+    fn lacks_key_of_peer(&self) -> bool {
+        let pulses = self.links.iter().flatten().filter_map(Link::pulse);
+        pulses.flat_map(|pulse| &pulse.secret_keys).any(|id| self.lacking_keys.contains(id))
     }
 
     fn has_better(&self) -> bool {
@@ -201,6 +212,8 @@ impl Judge {
             if was_cut_off { Some(Trouble::CutOff) } else { out_of_touch }
         } else if self.in_touch_ms.is_none() {
             Some(Trouble::Starting)
+        } else if signs.lacks_key_of_peer() {
+            Some(Trouble::SecretKey)
         } else {
             self.lacks.filter(|(_, since_ms)| now_ms >= since_ms + BEHIND_MS).map(|_| Trouble::Behind)
         }
@@ -233,6 +246,7 @@ mod tests {
                 turns: second,
                 applied: Some(second),
                 is_dismissed: false,
+                lacking_keys: Vec::new(),
                 is_separate: false,
                 links,
             };

@@ -57,7 +57,11 @@ impl Events {
 /// Whether people can see a difference after this change.
 fn is_event(change: &Change) -> bool {
     match change {
-        Change::Unchanged { .. } | Change::Unlisted(_) | Change::Presumption { .. } | Change::Configuration(_) => false,
+        Change::Unchanged { .. }
+        | Change::Unlisted(_)
+        | Change::Presumption { .. }
+        | Change::Configuration(_)
+        | Change::Filled(_) => false,
         Change::Put { .. } | Change::Removed { .. } => {
             change.transition().is_some_and(|(_, _, transition)| match transition.effect() {
                 Effect::Added | Effect::Removed => true,

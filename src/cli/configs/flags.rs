@@ -66,6 +66,9 @@ pub(crate) enum ConfigsCommand {
         /// Group of the configuration [default: DEFAULT_GROUP]
         #[arg(long, value_name = "NAME", value_parser = remote::filled)]
         group: Option<String>,
+        /// Print the content with its values, as applications get it, but with secrets masked
+        #[arg(long)]
+        filled: bool,
     },
     /// Check the names and the syntax of a source, without a server
     #[command(
@@ -99,6 +102,9 @@ pub(crate) enum ConfigsCommand {
         /// Apply files although their syntax is wrong
         #[arg(long)]
         no_check: bool,
+        /// Apply even if a listening application may not read a secret afterwards
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         change: ChangeFlags,
     },

@@ -15,7 +15,7 @@ use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 use crate::wire::inventory::Name;
 
 /// The verdict is bad if there is no such configuration.
-pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str) -> Result<Verdict> {
+pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str, is_filled: bool) -> Result<Verdict> {
     if flags.no_texts {
         return Err(Error::Input("get prints the content of a configuration, which --no-texts forbids".into()));
     }
@@ -31,7 +31,8 @@ pub(super) fn run(flags: &ConfigsFlags, group: Option<&str>, name: &str) -> Resu
     let asked = Name { namespace_id, group_name: group.to_owned(), name: data_id.to_owned() };
     // Read as a client does, this could be a gray release, and a typing error would be reported as a failed lookup.
     let params = [("show", "all"), ("tenant", &asked.namespace_id), ("group", group), ("dataId", data_id)];
-    let Some(found) = remote.get::<Option<serde_json::Value>>("/v1/cs/configs", &params)? else {
+    let path = if is_filled { "/v1/cs/values/filled" } else { "/v1/cs/configs" };
+    let Some(found) = remote.get::<Option<serde_json::Value>>(path, &params)? else {
         terminal::remark(&format!("configuration {asked} not found{}", remote.advice("dataId", &asked)));
         return Ok(Verdict::Bad);
     };

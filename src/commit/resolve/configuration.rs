@@ -71,6 +71,19 @@ pub(super) fn resolve(visible: Visible<'_>, change: &ConfigurationChange) -> Res
             removals(table.pruned(&table.oldest(*up_to, PRUNED_AT_ONCE), unused))
         }
         ConfigurationChange::Trim(entries) => removals(table.pruned(entries, &[])),
+        ConfigurationChange::SetValue { key, value, seen } if table.version_around(key) == *seen => {
+            let key = RecordKey::Value(key.clone());
+            match value.clone() {
+                Some(value) => Resolved::rows(vec![Row::Configuration(key, Some(Record::Value(value)))]),
+                None => drop_record(table, key),
+            }
+        }
+        ConfigurationChange::Checked(seen, change) if table.version_for(change.drafts()) == *seen => {
+            resolve(visible, change)
+        }
+        ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => {
+            Err(Refusal::OutdatedValues.about(""))
+        }
     }
 }
 
@@ -219,10 +232,7 @@ fn content_of(table: &Configurations, draft: &Draft, old: Option<&Configuration>
     let kept =
         kept.filter(|(name, _)| [detail::APP, detail::TAGS].contains(name) && draft.content.detail(name).is_none());
     let details = kept.chain(draft.content.details.iter()).filter(|(_, value)| !value.is_empty()).collect();
-    // As in Nacos, a variant is served with the type of its configuration, unless it names one.
-    let follows = draft.content.kind == Kind::Text && draft.content.detail(detail::VARIANT).is_some();
-    let current = follows.then(|| table.current(&draft.key)).flatten();
-    Content { details, kind: current.map_or(draft.content.kind, |one| one.content.kind), ..draft.content }
+    Content { details, kind: table.kind_under(&draft.key, draft.content.kind, &draft.content.details), ..draft.content }
 }
 
 /// Returns the rows that publish `content` in place of `old`. The entry in the history gets this `number`.
@@ -268,8 +278,8 @@ fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition,
     }
     let old = table.current(key);
     let own = variant.content.without_rule();
-    // The key of an encrypted text is of no use for another one.
-    let kept = old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| *name != detail::ENCRYPTED_KEY);
+    let kept =
+        old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| !detail::OF_TEXT.contains(name));
     let kind = old.as_ref().filter(|_| own.kind == Kind::Text).map_or(own.kind, |old| old.content.kind);
     let content = Content { details: kept.chain(own.details.iter()).collect(), kind, ..own };
     let number = next_number(table, key, by);

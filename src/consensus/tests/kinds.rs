@@ -1,6 +1,7 @@
 //! Takes a row of every kind along every way that rows go.
 
 use super::*;
+use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, Value, ValueKey};
 use crate::model::configuration::{
     ChangeSet, Configuration, Content, Key, Kind, Operation, Record, RecordKey, Revision, Signature, Text,
 };
@@ -39,6 +40,11 @@ fn example(kind: RowKind) -> Row {
             let set =
                 ChangeSet { by, message, undoes: Some(1), namespaces, revision: 5, created: 1, updated: 0, removed: 0 };
             record(RecordKey::ChangeSet(2), Record::ChangeSet(Arc::new(set)))
+        }
+        RowKind::Values => {
+            let body = Body::Plain("v".repeat(MAX_VALUE_BYTES).into());
+            let value = Value { body, version: 7, created: by.clone(), modified: by };
+            record(RecordKey::Value(ValueKey::new("dev", "host")), Record::Value(Arc::new(value)))
         }
         RowKind::EphemeralInstances => Row::Instance(key(1, true), Some(Arc::default())),
         RowKind::PersistentInstances => Row::Instance(key(2, false), Some(Arc::default())),

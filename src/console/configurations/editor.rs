@@ -40,6 +40,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
             data-start-name=[start.and_then(|start| start.content.variant())] {
             (fields(view, stored, start))
             div.text {}
+            dl.in.facts #references aria-label=(own.values) hidden {}
             noscript { p.note { (own.needs_script) } }
             footer {
                 button #fills type="button" aria-pressed="false" { (own.full_window) }
@@ -92,6 +93,7 @@ fn review(view: &View, offers_variants: bool, start: Option<&Configuration>) -> 
                 div { h2 #review-h tabindex="-1" { (own.review_title) } p.soft.long #reviewed {} }
                 p.note.bad #conflict hidden {}
                 p.note #broken hidden {}
+                p.note.bad #risks hidden {}
                 @if offers_variants { (audience(view, start.and_then(|start| start.content.rule()))) }
                 div.diff {}
                 p.note.bad role="alert" hidden {}

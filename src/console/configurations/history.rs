@@ -165,6 +165,7 @@ fn rollback(view: &View, stored: &Stored) -> Markup {
     let fields = html! {
         (key_fields(key)) (hidden([("nid", ""), ("casMd5", "")])) output hidden {}
         p { (own.roll_back_effect) }
+        @if stored.history.iter().any(|(_, one)| one.content.has_references()) { p.note #values-stay { (own.values_stay) } }
         div.diff data-kept data-before=[text::current_address(view, stored)] {}
     };
     let title = html! { (fill(own.roll_back_one, &[&key.data_id()])) };

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{author, change_sets, compare, found, href, refusal, stored, transfer, words};
+use super::{author, change_sets, compare, found, href, refusal, stored, transfer, values, words};
 use crate::api;
 use crate::api::configurations::search::Found;
 use crate::console::Content;
@@ -20,6 +20,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
     match view.params().optional("part", "") {
         compare::PART => compare::draw(view),
         change_sets::PART => change_sets::draw(view),
+        values::PART => values::draw(view),
         _ => list(view),
     }
 }
@@ -27,9 +28,15 @@ pub(in crate::console) fn draw(view: &View) -> Content {
 /// Draws the tabs. Their links drop the filters of the open one, which mean nothing to the others.
 pub(super) fn tabs(view: &View, open: &str) -> Markup {
     let own = words::of(view);
+    let parts = [
+        ("", own.list),
+        (compare::PART, own.compare),
+        (change_sets::PART, own.change_sets),
+        (values::PART, own.values),
+    ];
     html! {
         nav.tabs aria-label=(view.words.sections) {
-            @for (part, title) in [("", own.list), (compare::PART, own.compare), (change_sets::PART, own.change_sets)] {
+            @for (part, title) in parts {
                 a href=(view.href("configurations", (!part.is_empty()).then_some(("part", part)).as_slice()))
                     aria-current=[(part == open).then_some("page")] { (title) }
             }

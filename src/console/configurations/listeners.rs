@@ -71,7 +71,7 @@ fn state(view: &View, listener: &Listening) -> Markup {
     let own = words::of(view);
     let variant = variants::read_by(&view.app, listener);
     let has_own = variant.map_or_else(|| own.has_newest.to_owned(), |name| fill(own.has_variant, &[&name]));
-    match (listener.is_current, listener.md5.is_empty()) {
+    match (listener.is_current, listener.md5.is_empty() && !listener.has_hidden_text) {
         (true, true) => status(Severity::Idle, own.has_none),
         (true, false) => status(Severity::Good, &has_own),
         (false, true) => status(Severity::Warn, own.has_none),

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use super::stored::Stored;
 use super::{absent, author, breadcrumbs, history, href, listeners, refusal, text, transfer, variants, words};
+use crate::api::values::browse::flaw_of;
 use crate::console::Content;
 use crate::console::tabs::{Tab, tabs};
 use crate::console::view::View;
@@ -50,6 +51,9 @@ pub(in crate::console) fn draw(view: &View) -> Content {
                 }
                 @if stored.may_write { a.button.main #edits href=(href(view, "editor", key, &[])) { (words.edit) } }
             }
+        }
+        @if let Some(flaw) = flaw_of(&view.app, key) {
+            p.note.bad #unfilled { span { b { (own.unfilled) } " " (flaw) } }
         }
         @if !exists { p.note #is-deleted { (own.is_deleted) } }
         @if view.params().raw("part") != Some(variants::PART) { (variants::notice(view, &stored)) }

@@ -4,7 +4,7 @@
 /* global call, ours, parameters, say, senders, NOTICE_MS -- defined by console.js */
 const JOB_MS = 5_000, TYPING_MS = 400, CHARS_PER_MS = 2_000, MAX_TEXT_BYTES = 8 << 20, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
 const SPLIT_COOKIE = "nacre-side-by-side", YEAR_S = 31_536_000;
-const CONFIGS = "v1/cs/configs", VARIANTS = "v1/cs/variants";
+const CONFIGS = "v1/cs/configs", VARIANTS = "v1/cs/variants", REFERENCE = "${nacre.value.", MAX_VALUE_CHARS = 200;
 /** No text has this MD5, so compare-and-set with it can only create a configuration. */
 const NO_TEXT = "0".repeat(32);
 
@@ -203,6 +203,8 @@ class Draft {
   #firstFields;
   /** Says what somebody else has done since the editor was opened. It is empty if nobody has done anything. */
   #conflict = "";
+  /** What the node has said about the references of the text, and whether the user has seen the risks of publishing it. */
+  #references = {}; #isForced = false;
 
   async open(form) {
     this.#form = form;
@@ -254,13 +256,38 @@ class Draft {
     const number = ++this.#checks, note = this.#form.querySelector("#syntax");
     const { text } = this.#editor;
     this.#pauseMs = TYPING_MS + text.length / CHARS_PER_MS;
-    const { language, warning, line } = await checkSyntax(text, this.#form.elements);
+    const [{ language, warning, line }, references] = await Promise.all([checkSyntax(text, this.#form.elements), this.#askReferences(text)]);
     if (number !== this.#checks) return warning; // The user has continued to type.
     if (language) this.#editor.type = language;
-    show(note, warning);
+    this.#showReferences(references);
+    show(note, warning || this.#refusal);
     if (line) note.append(Object.assign(element("button", "small", words.showLine), { type: "button", onclick: () => this.#editor.goTo(line) }));
     this.#editor.markFault(line);
     return warning;
+  }
+
+  /** Asks the node about the references of a text. Without an answer, the publication will say what is wrong. */
+  async #askReferences(content) {
+    if (![content, this.#base?.content].some((text) => text?.includes(REFERENCE))) return {};
+    const fields = this.#named({ type: this.#form.elements.type.value, content });
+    fields.set("dataId", fields.get("dataId") || "new");
+    return call("POST v1/cs/values/review", fields).then(JSON.parse, () => ({}));
+  }
+
+  /** Lists the references below the text, each with its value unless that is secret. */
+  #showReferences(answer) {
+    this.#references = answer;
+    const list = this.#form.querySelector("#references"), instead = { secret: words.secretValue, missing: words.missingValue };
+    const cut = (text) => visible(text.slice(0, MAX_VALUE_CHARS)) + (text.length > MAX_VALUE_CHARS ? "…" : "");
+    const entry = ({ name, kind, text }) => [element("dt", "mono long", `${REFERENCE}${name}}`), element("dd", `long ${kind}`, instead[kind] ?? cut(text))];
+    list.replaceChildren(...(answer.references ?? []).flatMap(entry));
+    list.hidden = !list.firstChild;
+  }
+
+  /** Why the references keep the text from being published. It is empty if they don't. */
+  get #refusal() {
+    const missing = this.#references.references?.filter(({ kind }) => kind === "missing").map(({ name }) => name);
+    return missing?.length ? fill(words.missingValues, listed(missing)) : this.#references.refusal ?? "";
   }
 
   /** Returns the address of `page` for the configuration in the form. */
@@ -280,6 +307,11 @@ class Draft {
     this.#base = now;
     this.#noticeOthers();
     const [warning, elements] = await Promise.all([this.#check(), differences(now?.content ?? "", text)]);
+    if (this.#refusal) throw { message: this.#refusal };
+    const { dropped = [], lockouts = [] } = this.#references;
+    const risks = [dropped.length && fill(words.dropsSecrets, listed(dropped)), lockouts.length && fill(words.locksOut, listed(lockouts))];
+    this.#isForced = risks.some(Boolean);
+    show(part("#risks"), risks.filter(Boolean).join(" "));
     const { tenant, group, dataId } = this.#form.elements;
     part("#reviewed").textContent = [nameOf(tenant.value), group.value, dataId.value].join(" / ");
     show(part("#conflict"), this.#conflict);
@@ -332,7 +364,7 @@ class Draft {
       part.hidden = part.dataset.audience !== this.#audience;
       for (const input of part.querySelectorAll("input")) input.disabled = part.hidden;
     }
-    const forAll = this.#conflict && this.#base ? words.replace : words.publish;
+    const forAll = (this.#conflict && this.#base) || this.#isForced ? words.replace : words.publish;
     this.#dialog.querySelector("button.main").textContent = this.#audience ? words.publishVariant : forAll;
     this.#preview();
   }
@@ -354,6 +386,7 @@ class Draft {
     if (await this.#findUnseenVariant()) return this.#review();
     for (const [part, value] of Object.entries(this.#rule)) fields.set(part, value);
     fields.set("content", this.#editor.text);
+    if (this.#isForced) fields.set("force", "true");
     // A publication replaces all details, so those that the user hasn't changed are sent as they are stored.
     for (const [name, value] of Object.entries({ ...this.#base?.details, ...this.#startDetails })) {
       if (fields.get(name) === this.#firstFields.get(name)) fields.set(name, value);
@@ -363,6 +396,7 @@ class Draft {
       await call(`POST ${name ? VARIANTS : CONFIGS}`, fields, { headers: { casMd5 } });
     } catch (fault) {
       if (fault.message.includes("Cas publish fail")) return this.#review();
+      this.#isForced ||= fault.message.includes("force=true"); // The dialog shows the risk, so the next click may take it.
       throw fault;
     }
     // The text began as a variant, and now it is for all clients or has another name.

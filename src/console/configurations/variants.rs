@@ -102,7 +102,7 @@ fn readers(view: &View, variant: &Configuration) -> Markup {
     if meant.is_empty() {
         return status(Severity::Idle, words::of(view).reaches_nobody);
     }
-    let have = meant.iter().filter(|one| variant.content.text.md5.is(&one.md5)).count();
+    let have = meant.iter().filter(|one| one.has_newest(&view.app)).count();
     let severity = if have == meant.len() { Severity::Good } else { Severity::Warn };
     status(severity, &fill(words::of(view).up_to_date, &[&number(have), &number(meant.len())]))
 }

@@ -4,6 +4,7 @@ use crate::console::form::field_values;
 use crate::console::view::View;
 use crate::console::words::words;
 use crate::wire::syntax::messages;
+use crate::wire::values::{OPEN_TO_ALL, WAS_PLAIN};
 
 words! {
     // Notices
@@ -16,6 +17,31 @@ words! {
     end_doubt_effect: "From now on, clients hear “not found” for every configuration that isn't here, and delete their copies of it. Publish or import the missing ones first." / "此后，客户端查询此处没有的配置时会得到“不存在”，并删除本地副本。请先发布或导入缺失的配置。";
     confirm: "Confirm" / "确认";
     needs_script: "The content can only be shown with JavaScript." / "显示配置内容需要 JavaScript。";
+
+    // Values
+    values: "Values" / "变量";
+    values_facts: "Applications of the namespace {} get these values in the place of references such as" / "命名空间 {} 的应用读取配置时，引用会被替换为这些变量的值。引用的写法：";
+    no_values: "This namespace has no values yet. With them, one file serves all environments and keeps no password." / "此命名空间还没有变量。使用变量后，一份配置可用于所有环境，且无需保存密码。";
+    new_value: "New value" / "新建变量";
+    set_value: "Set a value" / "设置变量";
+    set_more: "Set …" / "设置……";
+    value_text: "Text" / "值";
+    value_name_rule: "Letters from A to Z, digits, -, _ and ." / "英文字母、数字、-、_ 和 .";
+    value_effect: "All configurations that use the value change at once. Values have no history." / "所有使用此变量的配置会同时更新。变量没有历史版本。";
+    plain_value: "Plain: readers of this namespace see it" / "普通：此命名空间的读者可见";
+    secret_value: "Secret: encrypted, and never shown again" / "机密：加密保存，不再显示";
+    shared_value: "Shared: plain, and for all namespaces" / "共享：明文，适用于所有命名空间";
+    is_shared: "shared" / "共享";
+    is_overridden: "shared, overridden" / "共享，已被覆盖";
+    is_secret: "secret" / "机密";
+    lacks_key: "secret, key is missing" / "机密，缺少密钥";
+    is_missing: "missing" / "缺失";
+    used_by: "Used by" / "使用方";
+    unused: "No configuration" / "未被使用";
+    changed_at: "Changed" / "修改时间";
+    delete_value_effect: "Values have no history, so this can't be undone." / "变量没有历史版本，删除后无法恢复。";
+    values_stay: "Values are not rolled back. Applications get this version with the values of today." / "变量不会回滚。应用将得到此版本与变量当前的值。";
+    unfilled: "Applications can't read this configuration:" / "应用无法读取此配置：";
 
     // The overview
     tile: "Configurations" / "配置数";
@@ -180,7 +206,7 @@ words! {
     publish: "Publish" / "发布";
 }
 
-/// The texts of the scripts `texts.js` and `plan.js`: the name by which they ask, English and Chinese.
+/// The texts of the scripts `texts.js`, `plan.js` and `values.js`: the name by which they ask, English and Chinese.
 const SCRIPT: &[[&str; 3]] = &[
     ["text", "Content", "配置内容"],
     ["notLoaded", "The content or a script could not be loaded from the server.", "无法从服务器加载内容或脚本。"],
@@ -221,6 +247,30 @@ const SCRIPT: &[[&str; 3]] = &[
         "rollbackConflict",
         "Somebody else has published meanwhile, so nothing was rolled back. Close this dialog to see the new version.",
         "其他人已在此期间发布，因此没有回滚。请关闭对话框查看新版本。",
+    ],
+    ["secretValue", "(secret)", "（机密）"],
+    ["missingValue", "(missing)", "（缺失）"],
+    [
+        "missingValues",
+        "These values are missing: {}. Set them on the tab Values first.",
+        "缺少以下变量：{}。请先在“变量”标签页中设置。",
+    ],
+    [
+        "dropsSecrets",
+        "The content no longer refers to these secrets: {}. Make sure that it doesn't have them as text.",
+        "内容不再引用以下机密：{}。请确认其中没有这些机密的明文。",
+    ],
+    ["locksOut", "Listeners would be locked out: {}", "以下监听者将无法读取：{}"],
+    ["saveAnyway", "Save anyway", "仍然保存"],
+    [
+        OPEN_TO_ALL,
+        "Clients need no login, so any client can read the configurations with this secret.",
+        "客户端无需登录，因此任何客户端都能读取使用此机密的配置。",
+    ],
+    [
+        WAS_PLAIN,
+        "The earlier text was no secret, so backups may still have it.",
+        "之前的值不是机密，备份中可能仍有其明文。",
     ],
     ["publish", "Publish", "发布"],
     ["publishVariant", "Publish as gray release", "灰度发布"],

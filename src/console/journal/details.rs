@@ -266,7 +266,7 @@ fn in_chinese(kind: Kind, detail: &str) -> String {
         Kind::Service => fields(OF_SERVICE),
         Kind::Namespace => fields(OF_NAMESPACE),
         // These only have the names of variants and switches.
-        Kind::Configuration | Kind::Switch => detail.to_owned(),
+        Kind::Configuration | Kind::Value | Kind::Switch => detail.to_owned(),
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) fn kind(own: &Words, kind: Kind) -> &'static str {
         Kind::Instance => own.instance,
         Kind::Service => own.service,
         Kind::Configuration => own.configuration,
+        Kind::Value => own.value,
         Kind::Namespace => own.namespace,
         Kind::Account => own.account,
         Kind::Switch => own.switch,

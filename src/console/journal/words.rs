@@ -39,6 +39,7 @@ words! {
     instance: "instance" / "实例";
     service: "service" / "服务";
     configuration: "configuration" / "配置";
+    value: "value" / "变量";
     namespace: "namespace" / "命名空间";
     account: "account" / "账号";
     switch: "switches" / "开关";

@@ -27,7 +27,7 @@ fn right(route: &Route) -> String {
         Access::OpenWithout(names) => format!("open, but admin with `{}`", names.join("` or `")),
         // The use cases of configurations check the rights for each key.
         Access::LoggedIn if route.path.contains("/cs/") => "each key".into(),
-        Access::Configuration(_) => "each key".into(),
+        Access::Configuration(_) | Access::Secret(_) => "each key".into(),
         Access::EachService => "each service".into(),
         Access::LoggedIn => "login".into(),
         Access::Own => "own account".into(),

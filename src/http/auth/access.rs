@@ -26,7 +26,7 @@ impl Access {
         match self {
             Access::Open | Access::OpenWithout(_) => false,
             Access::Naming(action, _) | Access::Fixed(action, _) | Access::Accounts(action) => action == Action::Write,
-            Access::Configuration(action) => action == Action::Write,
+            Access::Configuration(action) | Access::Secret(action) => action == Action::Write,
             Access::LoggedIn
             | Access::EachService
             | Access::Own

@@ -42,7 +42,7 @@ pub(crate) fn listen(call: &Call<'_>) -> Result<Step> {
     let asked = header(call, TIMEOUT).map(waiting_time).transpose()?;
     let may_wait = header(call, NO_WAITING) != Some("true");
     let names = [header(call, APPLICATION).unwrap_or_default(), call.agent_text()];
-    let listener = listen::open(call.app, call.peer, reader(call), names, true);
+    let listener = listen::open(call.app, (call.admitted()?, call.peer), reader(call), names, true);
     wait(call, |app, by| async move {
         let changed = listen::poll(&app, &by.admitted, &listener, &cached)?;
         Ok(match asked {

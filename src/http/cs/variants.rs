@@ -13,13 +13,17 @@ use crate::model::configuration::{Key, detail};
 use crate::wire::answer::print;
 use crate::wire::configuration::limits;
 
-/// Returns the key of a request. Scripts use these routes beside those of `/v3`, so both names of the namespace count.
-fn key(call: &Call<'_>) -> Result<Key> {
+/// Returns the namespace of a request. Scripts use nacre's own routes beside those of `/v3`, so both of its names count.
+pub(super) fn namespace<'c>(call: &'c Call<'_>) -> Result<&'c str> {
     let [tenant, namespace] = ["tenant", "namespaceId"].map(|name| call.params.given(name));
     if tenant.zip(namespace).is_some_and(|(tenant, namespace)| tenant != namespace) {
         return Err(Error::Input("tenant and namespaceId name different namespaces".into()));
     }
-    Ok(Key::new(tenant.or(namespace).unwrap_or_default(), call.present("group")?, call.present("dataId")?)?)
+    Ok(tenant.or(namespace).unwrap_or_default())
+}
+
+pub(super) fn key(call: &Call<'_>) -> Result<Key> {
+    Ok(Key::new(namespace(call)?, call.present("group")?, call.present("dataId")?)?)
 }
 
 fn required_rule<'c>(call: &'c Call<'_>) -> Result<Rule<'c>> {

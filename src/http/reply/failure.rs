@@ -54,7 +54,7 @@ impl Failure {
         Refusal::of(error).map_or(usual, |refusal| match refusal {
             Refusal::MissingRight | Refusal::ByKit | Refusal::NoMaintenance | Refusal::LastInstance => usual,
             Refusal::Weight => Failure::Weight,
-            Refusal::Conflict | Refusal::OutdatedPlan => Failure::Conflict,
+            Refusal::Conflict | Refusal::OutdatedPlan | Refusal::OutdatedValues => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,
             Refusal::TooManyVariants | Refusal::Manifest => Failure::InvalidParameter,
             Refusal::UnknownVariant => Failure::NotFound,

@@ -2,8 +2,11 @@
 //!
 //! They are a part of the Raft log, so they contain everything that differs between nodes, such as the time.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
+use super::value::{Value, ValueKey};
 use super::{Content, Key, NumberedPiece, Signature, Terms, TextId};
 
 /// A change of configurations. It takes effect wholly or not at all.
@@ -44,6 +47,33 @@ pub enum ConfigurationChange {
     EndVariant(Key, Box<str>, Signature),
     /// Makes the variant with this name the current text, and removes it. The condition is about the variant's text.
     Promote(Key, Box<str>, Condition, Signature),
+    /// Stores a value, or removes it.
+    SetValue {
+        /// The namespace and the name.
+        key: ValueKey,
+        /// A secret is already encrypted.
+        value: Option<Arc<Value>>,
+        /// The command fails unless the texts and values around the key still have this version.
+        seen: u64,
+    },
+    /// Publishes texts with references. It fails unless the values of their namespaces still have this version.
+    Checked(u64, Box<ConfigurationChange>),
+}
+
+impl ConfigurationChange {
+    /// Returns what the command publishes.
+    pub(crate) fn drafts(&self) -> &[Draft] {
+        match self {
+            Self::Publish { drafts, .. } | Self::Apply { drafts, .. } => drafts,
+            Self::Checked(_, change) => change.drafts(),
+            Self::Store(_) | Self::Remove(..) | Self::StopBeta(_) | Self::Prune { .. } | Self::EndDoubt => &[],
+            Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } => &[],
+        }
+    }
+
+    pub(crate) fn is_change_set(&self) -> bool {
+        matches!(self, Self::Apply { .. }) || matches!(self, Self::Checked(_, change) if change.is_change_set())
+    }
 }
 
 /// A configuration that is to be published.

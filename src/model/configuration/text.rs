@@ -52,6 +52,12 @@ impl<const N: usize> Digest<N> {
     }
 }
 
+impl<const N: usize> From<[u8; N]> for Digest<N> {
+    fn from(bytes: [u8; N]) -> Self {
+        Self(bytes)
+    }
+}
+
 impl<const N: usize> fmt::Debug for Digest<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.hex())
@@ -77,7 +83,7 @@ impl<'de, const N: usize> Deserialize<'de> for Digest<N> {
     }
 }
 
-/// A compressed part of a text.
+/// A compressed part of a text, or the encrypted text of a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Piece(Arc<[u8]>);
 
@@ -85,6 +91,18 @@ impl Piece {
     /// Returns the size as stored, in bytes.
     pub(crate) fn size(&self) -> usize {
         self.0.len()
+    }
+}
+
+impl From<Vec<u8>> for Piece {
+    fn from(bytes: Vec<u8>) -> Self {
+        Self(bytes.into())
+    }
+}
+
+impl AsRef<[u8]> for Piece {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
     }
 }
 

@@ -73,6 +73,10 @@ impl Texts {
         self.texts.get(id).map_or(0, Stored::pointers)
     }
 
+    pub(super) fn is_readable(&self, id: &TextId) -> bool {
+        self.texts.get(id).is_some_and(|text| text.readable > 0)
+    }
+
     /// Returns the size of a text if only the history points at it, and otherwise 0.
     pub(super) fn bytes_of_history(&self, id: &TextId) -> usize {
         self.texts.get(id).map_or(0, Stored::history_bytes)

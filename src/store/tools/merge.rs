@@ -2,7 +2,8 @@
 //!
 //! An imported row replaces the stored one with the same key. For a text, that counts as a publication: the replaced
 //! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
-//! entry keeps its rule, so that a rollback makes it a variant again.
+//! entry keeps its rule, so that a rollback makes it a variant again. Values have no history, so a merge only adds
+//! those that are missing.
 //!
 //! The ephemeral instances of an old backup are skipped. The next start only knows the downtime of the store, so it would
 //! offer them although their clients are gone. They would also bring back drains that have ended.
@@ -79,6 +80,7 @@ impl<'a> Merge<'a> {
         let key = row.key();
         // Two stores give the same numbers to different change sets. The entries of their keys come along in the history.
         if matches!(key, RowKey::Configuration(RecordKey::ChangeSet(_)))
+            || matches!(key, RowKey::Configuration(RecordKey::Value(_))) && self.stored.has(&key)
             || self.stored.has_same(row)
             || self.stored.get(&key).is_some_and(|old| !is_change(&old, row))
         {
@@ -171,6 +173,7 @@ fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
         }
         RowKey::Configuration(RecordKey::Beta(key)) => (format!("beta text of {key}"), true),
         RowKey::Configuration(RecordKey::Variant(key, name)) => (format!("variant {name} of {key}"), true),
+        RowKey::Configuration(RecordKey::Value(key)) => (format!("value {key}"), true),
         RowKey::Setting(SettingKey::User(name)) => (format!("user {name}, with the password in the backup"), true),
         RowKey::Setting(SettingKey::Role { role, user }) => (format!("role {role} of {user}"), true),
         RowKey::Setting(SettingKey::Permission { role, resource, action }) => {

@@ -44,9 +44,10 @@ pub(crate) fn check_as_nacos(details: &Metadata) -> Result<()> {
 
 /// Checks what must hold wherever the details come from.
 pub(crate) fn check_storable(details: &Metadata) -> Result<()> {
-    // The origin is not the caller's doing.
-    let origin: Metadata = details.iter().filter(|(name, _)| *name == detail::ORIGIN).collect();
-    if details_bytes(details) > MAX_DETAILS_BYTES + details_bytes(&origin) {
+    // The marks are not the caller's doing.
+    let marks: Metadata =
+        details.iter().filter(|(name, _)| [detail::ORIGIN, detail::REFERENCES].contains(name)).collect();
+    if details_bytes(details) > MAX_DETAILS_BYTES + details_bytes(&marks) {
         return Err(Error::Input(format!("the details may have {MAX_DETAILS_BYTES} bytes together")));
     }
     // The key is sent in a header, and the application stands in a line of an archive.

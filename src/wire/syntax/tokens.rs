@@ -16,7 +16,7 @@ const MAX_KEY_CHARS: usize = 1024;
 const END: char = '\0';
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Token<'t> {
+pub(in crate::wire) enum Token<'t> {
     End,
     Directive,
     DocumentStart,
@@ -51,7 +51,7 @@ struct Candidate {
 }
 
 #[derive(Default)]
-pub(super) struct Tokens<'t> {
+pub(in crate::wire) struct Tokens<'t> {
     text: &'t str,
     place: Place,
     /// The tokens that are read but not yet taken, with their offsets.
@@ -79,7 +79,7 @@ fn ends_word(c: char) -> bool {
 }
 
 impl<'t> Tokens<'t> {
-    pub(super) fn new(text: &'t str) -> Checked<Self> {
+    pub(in crate::wire) fn new(text: &'t str) -> Checked<Self> {
         match text.find(|c: char| c.is_control() && !ends_word(c) || matches!(c, END | '\u{fffe}' | '\u{ffff}')) {
             Some(offset) => Err((offset, messages::CONTROL)),
             None => Ok(Self { text, ..Self::default() }),
@@ -87,7 +87,7 @@ impl<'t> Tokens<'t> {
     }
 
     /// Returns the next token and its offset.
-    pub(super) fn peek(&mut self) -> Checked<(usize, Token<'t>)> {
+    pub(in crate::wire) fn peek(&mut self) -> Checked<(usize, Token<'t>)> {
         loop {
             self.expire_candidates()?;
             let is_undecided = self.candidates.front().is_some_and(|first| first.number == self.taken);
@@ -99,7 +99,7 @@ impl<'t> Tokens<'t> {
     }
 
     /// Drops the token that [`Self::peek`] has returned.
-    pub(super) fn skip(&mut self) {
+    pub(in crate::wire) fn skip(&mut self) {
         self.queue.pop_front();
         self.taken += 1;
     }

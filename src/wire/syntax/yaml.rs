@@ -87,6 +87,11 @@ struct Reader<'t> {
     unfolded: usize,
 }
 
+/// Whether Spring Boot takes an unquoted value for a text.
+pub(in crate::wire) fn is_text(plain: &str) -> bool {
+    matches!(Shape::of_plain(plain), Shape::Text(_))
+}
+
 pub(super) fn check(text: &str) -> Checked {
     let mut reader = Reader { tokens: Tokens::new(text)?, anchors: HashMap::new(), written: 0, unfolded: 0 };
     if !matches!(reader.tokens.peek()?.1, Token::Directive | Token::DocumentStart | Token::End) {

@@ -160,6 +160,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/actuator/health/readiness", OPEN),
     ("GET", "/v1/cs/health", OPEN),
     ("DELETE", "/v1/cs/doubt", ADMIN),
+    ("POST", "/v1/cs/values/reseal", ADMIN),
     ("POST PUT", "/v3/admin/cs/ops/*", ADMIN),
     // The use cases of configurations check the rights for each key.
     ("GET POST DELETE", "/v1/cs/*", LOGGED_IN),
@@ -191,6 +192,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/configuration-text", LOGGED_IN),
     ("GET", "/texts.js", OPEN),
     ("GET", "/plan.js", OPEN),
+    ("GET", "/values.js", OPEN),
     ("GET", "/editor.js", OPEN),
     ("GET", "/worker.js", OPEN),
     ("GET", "/codemirror.min.js", OPEN),

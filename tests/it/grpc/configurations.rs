@@ -9,6 +9,7 @@ mod odd;
 mod rights;
 mod secrets;
 mod unknown;
+mod values;
 mod variants;
 
 use std::fs;

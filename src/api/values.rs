@@ -1,0 +1,112 @@
+//! The use cases of values, which configurations refer to (`model::configuration::value`).
+//!
+//! ```text
+//!  change of a value or a text -> fill and check all that it touches -> command with the version that was checked
+//! ```
+//!
+//! The committer only compares that version, so it needs no key, and a change that has been overtaken is checked again.
+//! Each member then fills its own texts (`registry::configurations::filled`).
+//!
+//! The text of a secret leaves this module in one way only: inside of a filled text, for an application that has the
+//! right to it.
+
+pub(crate) mod browse;
+pub(crate) mod change;
+pub(super) mod check;
+mod keys;
+pub(super) mod rights;
+pub(super) mod troubles;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::RwLock;
+
+use super::App;
+use crate::error::{Error, Refusal, Result};
+use crate::model::configuration::reference::{Flaw, Template};
+use crate::model::configuration::value::{self, KeyId, MAX_NAME_BYTES, SHARED, Sealed, ValueKey};
+use crate::model::configuration::{Key, Kind};
+use crate::registry::{Configurations, Filler, Used};
+use crate::wire::references::{self, Filling};
+use crate::wire::syntax;
+use keys::Keys;
+
+/// How often a change is checked while other members keep changing what it depends on.
+const ATTEMPTS: u64 = 20;
+
+/// What the use cases of values share.
+pub(crate) struct Shared {
+    keys: Arc<Keys>,
+    /// A change of a value takes this alone, and publications with references share it. So the changes of one node never
+    /// overtake each other.
+    turn: RwLock<()>,
+    locked_out: rights::LockedOut,
+}
+
+impl Shared {
+    /// Also lets the restored `table` fill its texts.
+    pub(super) fn new(keys: &[Vec<u8>], table: &Configurations) -> Self {
+        let keys = Arc::new(Keys::new(keys));
+        table.begin_filling(keys.clone());
+        Self { keys, turn: RwLock::default(), locked_out: rights::LockedOut::default() }
+    }
+
+    pub(super) fn key_ids(&self) -> Box<[KeyId]> {
+        self.keys.ids().collect()
+    }
+}
+
+impl Filler for Keys {
+    fn read(&self, key: &Key, kind: Kind, source: &str) -> Result<Template, Flaw> {
+        references::read(syntax::language(kind, key.data_id()), source)
+    }
+
+    fn fill(&self, template: &Template, source: &str, used: &Used) -> Result<String, Flaw> {
+        references::fill(template, source, &|name| filling(template, used, name))
+    }
+
+    fn open(&self, key: &ValueKey, sealed: &Sealed) -> Option<String> {
+        Keys::open(self, key, sealed)
+    }
+}
+
+/// Returns what a `name` of the template stands for.
+fn filling<'v>(template: &Template, used: &'v Used, name: &str) -> Filling<'v> {
+    match template.index_of(name).and_then(|index| used.get(index)?.as_ref()) {
+        Some((_, known)) if known.value.is_secret() => Filling::Secret(known.text.as_deref()),
+        Some((_, known)) => known.text.as_deref().map_or(Filling::Missing, Filling::Plain),
+        None => Filling::Missing,
+    }
+}
+
+/// Returns the id of the namespace that a request names, which may be [`SHARED`].
+fn namespace_of(text: &str) -> Result<&str> {
+    Ok(if text == SHARED { SHARED } else { Key::namespace_of(text)? })
+}
+
+/// The error doesn't repeat the name, because somebody may have typed a password in its place.
+fn key_of(namespace: &str, name: &str) -> Result<ValueKey> {
+    if !value::is_name(name) {
+        let rule = format!("1 to {MAX_NAME_BYTES} letters from A to Z in either case, digits, `-`, `_` and `.`");
+        return Err(Error::Input(format!("the name of a value must have {rule}")));
+    }
+    Ok(ValueKey::new(namespace_of(namespace)?, name))
+}
+
+/// Whether the change with this `result` has been overtaken, and gets a further attempt. It waits a moment for that.
+pub(super) async fn is_tried_again<T>(result: &Result<T>, attempts: &mut u64) -> bool {
+    *attempts += 1;
+    let is_overtaken = result.as_ref().err().and_then(Refusal::of) == Some(Refusal::OutdatedValues);
+    if !is_overtaken || *attempts >= ATTEMPTS {
+        return false;
+    }
+    // Members that wait equally long would keep overtaking each other.
+    let pause_ms = getrandom::u64().unwrap_or_default() % (10 * *attempts);
+    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+    true
+}
+
+fn table(app: &App) -> &Configurations {
+    app.registry.configurations()
+}

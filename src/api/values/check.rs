@@ -1,0 +1,165 @@
+//! Checks the references of texts before they are published.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::sync::RwLockReadGuard;
+
+use super::rights::{self, Exposure, Readers};
+use super::{filling, table};
+use crate::api::configurations::publish::{Checks, Publication, Publisher};
+use crate::api::configurations::{self, texts::SMALL_BYTES};
+use crate::api::{App, current};
+use crate::error::{Error, Result};
+use crate::model::configuration::reference::{Flaw, Template};
+use crate::model::configuration::{Condition, Draft, Key, Kind, NumberedPiece, Piece, TextId, variant};
+use crate::registry::{Changed, Configurations, Used};
+use crate::wire::{references, syntax};
+
+/// What would become of a source.
+pub(in crate::api) struct Trial {
+    pub(super) template: Arc<Template>,
+    pub(super) used: Box<Used>,
+    /// The size of the filled text in bytes.
+    pub(in crate::api) outcome: Result<usize, Flaw>,
+}
+
+impl Trial {
+    /// Fills a new source. Unless that is small, this is slow work.
+    pub(in crate::api) fn of(table: &Configurations, key: &Key, kind: Kind, source: &str) -> Self {
+        match references::read(syntax::language(kind, key.data_id()), source) {
+            Ok(template) => Self::with(table, key, kind, (source, Arc::new(template)), None),
+            Err(flaw) => Self { template: Arc::default(), used: Box::default(), outcome: Err(flaw) },
+        }
+    }
+
+    /// Fills a source whose template is known, as if the value that is `changed` had been stored.
+    pub(super) fn with(
+        table: &Configurations,
+        key: &Key,
+        kind: Kind,
+        (source, template): (&str, Arc<Template>),
+        changed: Changed<'_>,
+    ) -> Self {
+        let used = table.used_by(key.namespace(), &template, changed);
+        let filled = references::fill(&template, source, &|name| filling(&template, &used, name));
+        let language = syntax::language(kind, key.data_id());
+        let outcome = filled.and_then(|filled| references::verify(language, source, &filled).map(|()| filled.len()));
+        Self { template, used, outcome }
+    }
+
+    pub(super) fn secrets(&self) -> Vec<Box<str>> {
+        self.used
+            .iter()
+            .flatten()
+            .filter(|(_, known)| known.value.is_secret())
+            .map(|(key, _)| key.name().into())
+            .collect()
+    }
+}
+
+/// The proof that the references of a publication have been checked.
+pub(in crate::api) struct Approval<'a> {
+    /// The version of the values that it was checked against.
+    pub(in crate::api) version: u64,
+    /// How much more of the quota the filled texts will take, in bytes.
+    pub(in crate::api) growth: usize,
+    _turn: RwLockReadGuard<'a, ()>,
+}
+
+/// Fails unless applications can read all `drafts` with references. Their texts are among the `pieces`, or stored.
+pub(in crate::api) async fn approve<'a>(
+    app: &'a App,
+    by: &Publisher,
+    (drafts, pieces): (&[Draft], &[NumberedPiece]),
+    condition: &Condition,
+) -> Result<Approval<'a>> {
+    current::require(app).await?;
+    let turn = app.values.turn.read().await;
+    let referring = drafts.iter().filter(|draft| draft.content.has_references());
+    let version = table(app).version_for(drafts);
+    let spares_existing = matches!(condition, Condition::Skip | Condition::Abort);
+    let is_published =
+        |draft: &&Draft| !spares_existing || table(app).text(&draft.key, draft.content.variant()).is_none();
+    let drafts: Vec<Draft> = referring.filter(is_published).cloned().collect();
+    let mut carried: HashMap<TextId, Vec<Piece>> = HashMap::new();
+    pieces.iter().for_each(|(id, _, piece)| carried.entry(*id).or_default().push(piece.clone()));
+    let (registry, checks, quota) = (app.registry.clone(), by.checks, app.quota().bytes);
+    let work = move || try_all(registry.configurations(), drafts, &carried, checks, quota);
+    let (growth, exposures) = configurations::work(app, by.peer, work).await??;
+    rights::refuse_lockouts(app, by, exposures).await?;
+    Ok(Approval { version, growth, _turn: turn })
+}
+
+/// Returns the growth of the filled texts, and who gets their secrets. It stops as soon as that is above the `quota`.
+fn try_all(
+    table: &Configurations,
+    drafts: Vec<Draft>,
+    carried: &HashMap<TextId, Vec<Piece>>,
+    checks: Checks,
+    quota: usize,
+) -> Result<(usize, Vec<Exposure>)> {
+    let mut taken = 0;
+    let mut freed = 0;
+    let mut exposures = Vec::new();
+    for draft in drafts {
+        let (key, text) = (&draft.key, &draft.content.text);
+        let unpacked = carried.get(&text.id).and_then(|pieces| String::from_utf8(text.unpack(pieces)?).ok());
+        let source = unpacked.map_or_else(|| table.source_text(text), Ok).map_err(|flaw| refusal(key, &flaw))?;
+        let trial = Trial::of(table, key, table.kind_under(key, draft.content.kind, &draft.content.details), &source);
+        match &trial.outcome {
+            Ok(bytes) => taken += bytes,
+            Err(_) if checks == Checks::Preload => {}
+            Err(flaw) => return Err(refusal(key, flaw)),
+        }
+        let replaced =
+            table.filled_of(key).into_iter().find(|old| old.source.content.variant() == draft.content.variant());
+        freed += replaced.map_or(0, |old| old.size());
+        if taken > freed + quota {
+            break;
+        }
+        let readers =
+            if draft.content.variant().is_some() { Readers::ByRule(draft.content) } else { Readers::Of(None) };
+        exposures.push(Exposure { key: draft.key, readers, secrets: trial.secrets() });
+    }
+    Ok((taken.saturating_sub(freed), exposures))
+}
+
+fn refusal(key: &Key, flaw: &Flaw) -> Error {
+    Error::Input(format!("{key}: {flaw}"))
+}
+
+/// Returns the secrets that the readers of a `variant`, or of the current text, have now.
+pub(super) fn present_secrets(app: &App, key: &Key, variant: Option<&str>) -> Vec<Box<str>> {
+    let present = table(app).visible_as(key, variant).or_else(|| table(app).visible_as(key, None));
+    present.map(|present| present.secrets().to_vec()).unwrap_or_default()
+}
+
+/// Fails if a publication drops the reference to a secret. A tool that writes back what it has read does so, and its
+/// text has the secret itself.
+pub(in crate::api) async fn require_kept_secrets(app: &App, by: &Publisher, new: &Publication) -> Result<()> {
+    let Publication { key, text, kind, details } = new;
+    let filled = table(app).filled_of(key);
+    if by.checks != Checks::All || filled.iter().all(|filled| filled.secrets.is_empty()) {
+        return Ok(());
+    }
+    let mut dropped = present_secrets(app, key, variant::name_in(details));
+    let language = syntax::language(table(app).kind_under(key, *kind, details), key.data_id());
+    let is_small = text.len() <= SMALL_BYTES;
+    let source = text.clone();
+    let read = move || references::read(language, &source);
+    let template = if is_small { read() } else { configurations::work(app, by.peer, read).await? };
+    match template {
+        Ok(template) => dropped.retain(|name| !template.uses(name)),
+        Err(flaw) if crate::model::configuration::reference::find(text).next().is_some() => {
+            return Err(refusal(key, &flaw));
+        }
+        Err(_) => {}
+    }
+    dropped.first().map_or(Ok(()), |name| {
+        Err(Error::Input(format!(
+            "{key}: the new text drops the reference to the secret {name}, so it may have the secret itself; edit the \
+             source, which `nacre configs get` prints, or publish with force=true"
+        )))
+    })
+}

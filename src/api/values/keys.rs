@@ -1,0 +1,83 @@
+//! Encrypts and decrypts secrets with AES-256-GCM.
+//!
+//! The key of the cipher and the id of a key are HMAC-SHA256 of two fixed words under the configured bytes. Each secret
+//! has a random nonce, and is bound to its namespace and name, so it can't be moved to a name that somebody else may read.
+
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use aws_lc_rs::hmac;
+
+use crate::error::{Error, Result};
+use crate::model::configuration::Piece;
+use crate::model::configuration::value::{KeyId, Sealed, ValueKey};
+
+/// The keys of this node. The first one encrypts.
+pub(super) struct Keys(Vec<(KeyId, LessSafeKey)>);
+
+impl Keys {
+    pub(super) fn new(configured: &[Vec<u8>]) -> Self {
+        let derive = |bytes: &Vec<u8>| {
+            let key = hmac::Key::new(hmac::HMAC_SHA256, bytes);
+            let id = *hmac::sign(&key, b"nacre secrets id").as_ref().first_chunk()?;
+            let cipher = UnboundKey::new(&AES_256_GCM, hmac::sign(&key, b"nacre secrets cipher").as_ref()).ok()?;
+            Some((KeyId::from(id), LessSafeKey::new(cipher)))
+        };
+        Self(configured.iter().filter_map(derive).collect())
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
+        self.0.iter().map(|(id, _)| *id)
+    }
+
+    fn first(&self) -> Result<&(KeyId, LessSafeKey)> {
+        self.0.first().ok_or_else(|| {
+            Error::Input(
+                "this node has no key for secrets; make one with `openssl rand -base64 32 > secrets.key`, name that file \
+                 in nacre.secrets.key-file, and restart the node"
+                    .into(),
+            )
+        })
+    }
+
+    /// Returns the id of the key that encrypts.
+    pub(super) fn first_id(&self) -> Result<KeyId> {
+        self.first().map(|(id, _)| *id)
+    }
+
+    pub(super) fn seal(&self, name: &ValueKey, text: &str) -> Result<Sealed> {
+        let (id, cipher) = self.first()?;
+        let failed = || Error::Unavailable("the secret can't be encrypted".into());
+        let (mut nonce, mut bytes) = ([0; NONCE_LEN], text.as_bytes().to_vec());
+        getrandom::fill(&mut nonce).map_err(|_| failed())?;
+        let bound = Aad::from(name.as_str());
+        cipher
+            .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), bound, &mut bytes)
+            .map_err(|_| failed())?;
+        Ok(Sealed { key: *id, bytes: Piece::from([&nonce[..], &bytes].concat()) })
+    }
+
+    pub(super) fn open(&self, name: &ValueKey, sealed: &Sealed) -> Option<String> {
+        let (_, cipher) = self.0.iter().find(|(id, _)| *id == sealed.key)?;
+        let (nonce, rest) = sealed.bytes.as_ref().split_first_chunk::<NONCE_LEN>()?;
+        let mut bytes = rest.to_vec();
+        let text =
+            cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(name.as_str()), &mut bytes).ok()?;
+        String::from_utf8(text.to_vec()).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_only_opens_with_its_key_and_under_its_name() {
+        let (old, new, name) = (vec![1; 32], vec![2; 48], ValueKey::new("prod", "password"));
+        let sealed = Keys::new(std::slice::from_ref(&old)).seal(&name, "é\n").unwrap();
+        let both = Keys::new(&[new.clone(), old]);
+        assert_eq!(both.open(&name, &sealed).unwrap(), "é\n");
+        assert_eq!(both.open(&ValueKey::new("dev", "password"), &sealed), None);
+        assert_eq!(both.open(&ValueKey::new("prod", "other"), &sealed), None);
+        assert_eq!(Keys::new(&[new]).open(&name, &sealed), None);
+        assert_ne!(both.seal(&name, "é\n").unwrap(), both.seal(&name, "é\n").unwrap());
+    }
+}

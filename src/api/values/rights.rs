@@ -1,0 +1,184 @@
+//! Decides who may use values and secrets, and keeps listeners from being locked out of a text unnoticed.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::table;
+use super::troubles::some_of;
+use crate::api::configurations::listen::Listening;
+use crate::api::configurations::publish::{Checks, Publisher};
+use crate::api::configurations::{require_access, variants};
+use crate::api::survey::{self, Question};
+use crate::api::{Admitted, App};
+use crate::auth::Area;
+use crate::auth::access::{Access, Action, Names, Refusal};
+use crate::error::{Error, Result};
+use crate::model::configuration::value::{SHARED, ValueKey};
+use crate::model::configuration::{Content, Key};
+use crate::registry::Visible;
+
+/// The node remembers at most this many listeners that are locked out.
+const MAX_REMEMBERED: usize = 1_000;
+/// Such a listener counts for this many ms after it has gone, because long polls have pauses.
+const MEMORY_MS: u64 = 60_000;
+
+/// Fails unless the caller may set or remove the secret, or the plain value, with this key.
+pub(super) fn require_write(app: &App, admitted: &Admitted, key: &ValueKey, is_secret: bool) -> Result<()> {
+    if is_secret {
+        require_access(app, admitted, Access::Secret(Action::Write), || Names::of_secret(key.namespace(), key.name()))
+    } else {
+        require_access(app, admitted, Access::Configuration(Action::Write), || Names::group(key.namespace(), "*"))
+    }
+}
+
+/// Whether the caller may see all values of a namespace. The shared ones belong to every namespace.
+pub(super) fn may_list(app: &App, admitted: &Admitted, namespace: &str) -> bool {
+    admitted.would_have(app, Access::Configuration(Action::Read), || Names::group(namespace, "*"))
+}
+
+/// Whether the caller has a right to the secret with this name, and so may know that it exists.
+pub(super) fn has_secret(app: &App, admitted: &Admitted, namespace: &str, name: &str) -> bool {
+    let has = |action| admitted.would_have(app, Access::Secret(action), || Names::of_secret(namespace, name));
+    has(Action::Read) || has(Action::Write)
+}
+
+/// Whether the caller may know who has changed a value, and when.
+pub(in crate::api) fn may_know(app: &App, admitted: &Admitted, namespace: &str, name: &str) -> bool {
+    namespace == SHARED || may_list(app, admitted, namespace) || has_secret(app, admitted, namespace, name)
+}
+
+/// Returns a secret of a text that the caller may not read.
+#[inline]
+pub(in crate::api) fn forbidden<'v>(app: &App, admitted: &Admitted, key: &Key, text: &'v Visible) -> Option<&'v str> {
+    let may_read =
+        |name: &str| admitted.would_have(app, Access::Secret(Action::Read), || Names::of_secret(key.namespace(), name));
+    text.secrets().iter().map(|name| &**name).find(|name| !may_read(name))
+}
+
+/// Fails unless the caller may read all secrets of a text.
+pub(in crate::api) fn require_read(app: &App, admitted: &Admitted, key: &Key, text: &Visible) -> Result<()> {
+    let require = |name: &str| {
+        require_access(app, admitted, Access::Secret(Action::Read), || Names::of_secret(key.namespace(), name))
+    };
+    text.secrets().iter().try_for_each(|name| require(name))
+}
+
+/// Whether a listener may hear of a text. If not, the node alert will name it.
+pub(in crate::api) fn lets_hear(app: &App, admitted: &Admitted, key: &Key, text: &Visible) -> bool {
+    let Some(name) = forbidden(app, admitted, key, text) else { return true };
+    let mut all = app.values.locked_out.0.lock();
+    if let Some(user) = admitted.user() {
+        let claim = (user.clone(), key.clone(), name.into());
+        if all.len() < MAX_REMEMBERED || all.contains_key(&claim) {
+            all.insert(claim, app.clock.now_ms());
+        }
+    }
+    false
+}
+
+/// The users who listen to a key without the right to one of its secrets, with the time in ms at which they were seen.
+#[derive(Default)]
+pub(super) struct LockedOut(Mutex<BTreeMap<Claim, u64>>);
+
+type Claim = (Arc<str>, Key, Box<str>);
+
+/// Says which permission a listening `user` lacks for a secret of `key`, if any.
+fn lack(app: &App, user: &str, key: &Key, secret: &str) -> Option<String> {
+    if !app.auth.guards(Area::Clients) {
+        return None;
+    }
+    match Access::Secret(Action::Read)
+        .check(app.registry.settings(), user, |_| Names::of_secret(key.namespace(), secret))
+    {
+        Err(Refusal::Forbidden(needed)) => Some(format!("the user {user} listens to {key}, but lacks the {needed}")),
+        Ok(()) | Err(Refusal::Ambiguous) => None,
+    }
+}
+
+/// Returns the text of the node alert, if a listener is locked out.
+pub(in crate::api) fn trouble(app: &App) -> Option<String> {
+    let now_ms = app.clock.now_ms();
+    let mut lacks = Vec::new();
+    app.values.locked_out.0.lock().retain(|(user, key, secret), seen_ms| {
+        if app.push.listeners().any(key, |identity, _| identity.user.as_ref() == Some(user)) {
+            *seen_ms = now_ms;
+        }
+        let is_used = table(app).filled_of(key).iter().any(|filled| filled.secrets.contains(secret));
+        let found = if is_used && now_ms < *seen_ms + MEMORY_MS { lack(app, user, key, secret) } else { None };
+        found.map(|found| lacks.push(found)).is_some()
+    });
+    some_of(lacks)
+}
+
+/// The listeners of a key that a change concerns.
+pub(in crate::api) enum Readers {
+    /// Those who read the variant with this name now, or without a name the current text.
+    Of(Option<String>),
+    /// Those who would read this variant.
+    ByRule(Content),
+}
+
+/// The secrets that some listeners need after a change.
+pub(in crate::api) struct Exposure {
+    pub(in crate::api) key: Key,
+    pub(in crate::api) readers: Readers,
+    pub(in crate::api) secrets: Vec<Box<str>>,
+}
+
+impl Exposure {
+    /// Describes a change by which the readers of one stored text get another. `None` stands for the current text.
+    pub(in crate::api) fn of_move(app: &App, key: &Key, from: Option<&str>, to: Option<&str>) -> Self {
+        let secrets = table(app).visible_as(key, to).map(|text| text.secrets().to_vec()).unwrap_or_default();
+        Self { key: key.clone(), readers: Readers::Of(from.map(Into::into)), secrets }
+    }
+
+    fn has_new_secret(&self, app: &App) -> bool {
+        let present = match &self.readers {
+            Readers::Of(variant) => table(app).visible_as(&self.key, variant.as_deref()),
+            Readers::ByRule(_) => None,
+        };
+        self.secrets.iter().any(|name| present.as_ref().is_none_or(|present| !present.secrets().contains(name)))
+    }
+
+    fn lacks_of(&self, app: &App, listener: &Listening) -> Vec<String> {
+        let is_concerned = match &self.readers {
+            Readers::Of(variant) => variants::read_by(app, listener) == *variant,
+            Readers::ByRule(content) => content.rule().is_some_and(|rule| variants::would_reach(app, rule, listener)),
+        };
+        let (Some(user), true) = (&listener.user, is_concerned) else { return Vec::new() };
+        let present = table(app).visible(&self.key, || listener.reader());
+        let is_new = |name: &&Box<str>| present.as_ref().is_none_or(|present| !present.secrets().contains(name));
+        self.secrets.iter().filter(is_new).filter_map(|name| lack(app, user, &self.key, name)).collect()
+    }
+}
+
+/// Returns a sentence for each permission that a present listener of any member would lack after a change.
+pub(super) async fn lockouts(app: &App, mut exposures: Vec<Exposure>) -> Vec<String> {
+    exposures.retain(|exposure| app.auth.guards(Area::Clients) && exposure.has_new_secret(app));
+    if exposures.is_empty() {
+        return Vec::new();
+    }
+    let mut of_key: HashMap<&Key, Vec<&Exposure>> = HashMap::new();
+    exposures.iter().for_each(|exposure| of_key.entry(&exposure.key).or_default().push(exposure));
+    let question = Question::ListenersOfAll(of_key.keys().copied().cloned().collect());
+    let mut lacks = BTreeSet::new();
+    for (_, listener) in survey::ask_peers(app, question).await.join(app).listeners {
+        lacks.extend(of_key.get(&listener.key).into_iter().flatten().flat_map(|one| one.lacks_of(app, &listener)));
+    }
+    lacks.into_iter().collect()
+}
+
+/// Fails if a change that is not forced would lock out a present listener.
+pub(in crate::api) async fn refuse_lockouts(app: &App, by: &Publisher, exposures: Vec<Exposure>) -> Result<()> {
+    if by.checks != Checks::All {
+        return Ok(());
+    }
+    match some_of(lockouts(app, exposures).await) {
+        Some(lacks) => {
+            Err(Error::Input(format!("{lacks}; grant that first, or force the change with --force or force=true")))
+        }
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,47 @@
+//! Finds the configurations that applications can't read, and the keys that this node lacks.
+
+use super::table;
+use crate::api::App;
+use crate::model::configuration::reference::Flaw;
+use crate::model::configuration::value::{KeyId, SHARED};
+
+/// The names of the node alerts. Their texts name configurations and values of all namespaces.
+pub(in crate::api) const UNFILLED: &str = "missing-values";
+pub(in crate::api) const KEY: &str = "secrets-key";
+pub(in crate::api) const LOCKED_OUT: &str = "secrets-permission";
+/// A message names at most this many causes.
+const MAX_NAMED: usize = 5;
+
+/// Joins the first few of some sentences. Returns `None` if there are none.
+pub(super) fn some_of(all: Vec<String>) -> Option<String> {
+    let more = if all.len() > MAX_NAMED { format!("; and {} more", all.len() - MAX_NAMED) } else { String::new() };
+    if all.is_empty() { None } else { Some(all.get(..MAX_NAMED).unwrap_or(&all).join("; ") + &more) }
+}
+
+/// Names the texts that can't be filled. Those that only lack a key are left to [`lacking_key`].
+pub(in crate::api) fn unfilled(app: &App) -> Option<String> {
+    let describe = |(key, filled): (_, std::sync::Arc<crate::registry::Filled>)| match &filled.outcome {
+        Ok(_) | Err(Flaw::Locked(_) | Flaw::Incomplete) => None,
+        Err(flaw) => Some(format!("{key} ({flaw})")),
+    };
+    let found = some_of(table(app).filled_in(SHARED).into_iter().filter_map(describe).collect())?;
+    Some(format!("applications can't read {found}"))
+}
+
+/// Names the secrets that this node can't decrypt.
+pub(in crate::api) fn lacking_key(app: &App) -> Option<String> {
+    let locked = table(app).secrets(|known| known.text.is_none());
+    let found = some_of(locked.iter().map(|(key, _)| key.to_string()).collect())?;
+    Some(format!(
+        "this node lacks the key of secrets, so applications can't read the configurations that use them: {found}; give \
+         it the key in nacre.secrets.key-file or nacre.secrets.key, or set these secrets anew"
+    ))
+}
+
+/// Returns the keys that stored secrets need, and this node lacks. A key that no secret needs yet is not among them,
+/// so members can get a new one in turn.
+pub(in crate::api) fn lacking_keys(app: &App) -> Vec<KeyId> {
+    let locked = table(app).secrets(|known| known.text.is_none());
+    let needed = locked.iter().filter_map(|(_, known)| Some(known.value.sealed()?.key));
+    needed.filter(|id| app.values.keys.ids().all(|own| own != *id)).collect()
+}

@@ -1,0 +1,105 @@
+//! Keeps the values, and finds the texts that refer to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::{Configurations, ROW_BYTES, Tables};
+use crate::model::configuration::value::{SHARED, Value, ValueKey};
+use crate::model::configuration::{Draft, Key};
+
+/// A value as this node can use it.
+#[derive(Clone)]
+pub(crate) struct Known {
+    pub(crate) value: Arc<Value>,
+    /// This is `None` for a secret whose key the node lacks.
+    pub(crate) text: Option<Arc<str>>,
+}
+
+/// Returns what a value counts for in the quota.
+pub(crate) fn weight(key: &ValueKey, value: &Value) -> usize {
+    ROW_BYTES + key.as_str().len() + value.size()
+}
+
+/// All values.
+#[derive(Default)]
+pub(super) struct Values {
+    pub(super) all: BTreeMap<ValueKey, Known>,
+    pub(super) bytes: usize,
+}
+
+impl Values {
+    pub(super) fn put(&mut self, key: ValueKey, new: Option<Known>) {
+        self.bytes += new.as_ref().map_or(0, |new| weight(&key, &new.value));
+        self.bytes -= self.all.remove(&key).map_or(0, |old| weight(&key, &old.value));
+        self.all.extend(new.map(|new| (key, new)));
+    }
+
+    fn of<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = (&'a ValueKey, &'a Known)> {
+        self.all.range(ValueKey::new(namespace, "")..).take_while(move |(key, _)| key.namespace() == namespace)
+    }
+
+    /// Returns what a name stands for in a namespace, as if the value that is `changed` had been stored.
+    pub(super) fn find(&self, namespace: &str, name: &str, changed: Changed<'_>) -> Option<(ValueKey, Known)> {
+        [namespace, SHARED].into_iter().map(|namespace| ValueKey::new(namespace, name)).find_map(|key| match changed {
+            Some((changed, new)) if *changed == key => Some((key, new?.clone())),
+            _ => self.all.get(&key).map(|known| (key, known.clone())),
+        })
+    }
+}
+
+/// A value that is about to be stored or removed.
+pub(crate) type Changed<'a> = Option<(&'a ValueKey, Option<&'a Known>)>;
+
+impl Tables {
+    /// Returns the keys that have a text with references in a namespace, or with [`SHARED`] in any.
+    pub(super) fn referring_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Key> {
+        let start = Key::start_of(if namespace == SHARED { "" } else { namespace });
+        let all = if namespace == SHARED { self.referring.range::<Key, _>(..) } else { self.referring.range(start..) };
+        all.take_while(move |key| namespace == SHARED || key.namespace() == namespace)
+    }
+}
+
+impl Configurations {
+    pub(crate) fn value(&self, key: &ValueKey) -> Option<Known> {
+        self.0.read().values.all.get(key).cloned()
+    }
+
+    /// Returns the value that a name stands for in a namespace: its own, or else the shared one.
+    pub(crate) fn value_named(&self, namespace: &str, name: &str) -> Option<(ValueKey, Known)> {
+        self.0.read().values.find(namespace, name, None)
+    }
+
+    /// Returns the own values of a namespace in the order of their names.
+    pub(crate) fn values_of(&self, namespace: &str) -> Vec<(ValueKey, Known)> {
+        self.0.read().values.of(namespace).map(|(key, known)| (key.clone(), known.clone())).collect()
+    }
+
+    /// Returns the secrets that `is_wanted` chooses.
+    pub(crate) fn secrets(&self, is_wanted: impl Fn(&Known) -> bool) -> Vec<(ValueKey, Known)> {
+        let tables = self.0.read();
+        let secrets = tables.values.all.iter().filter(|(_, known)| known.value.is_secret() && is_wanted(known));
+        secrets.map(|(key, known)| (key.clone(), known.clone())).collect()
+    }
+
+    /// Returns a number that differs after each change of a value that these drafts can use.
+    pub(crate) fn version_for(&self, drafts: &[Draft]) -> u64 {
+        let referring = drafts.iter().filter(|draft| draft.content.has_references());
+        self.version_of_values(referring.map(|draft| draft.key.namespace()))
+    }
+
+    fn version_of_values<'a>(&self, namespaces: impl Iterator<Item = &'a str>) -> u64 {
+        let tables = self.0.read();
+        let namespaces: BTreeSet<&str> = namespaces.chain([SHARED]).collect();
+        let values = namespaces.iter().flat_map(|namespace| tables.values.of(namespace));
+        values.fold(0, |sum, (_, known)| sum.wrapping_add(known.value.version))
+    }
+
+    /// Returns a number that differs after each change that a new text of this value has to be checked against. It only
+    /// depends on rows, so it is the same on members with other keys.
+    pub(crate) fn version_around(&self, key: &ValueKey) -> u64 {
+        let keys: Vec<Key> = self.0.read().referring_in(key.namespace()).cloned().collect();
+        let values = self.version_of_values(keys.iter().map(Key::namespace).chain([key.namespace()]));
+        // The order counts, so that two changes can't cancel each other.
+        keys.iter().fold(values, |all, key| all.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(self.version(key)))
+    }
+}

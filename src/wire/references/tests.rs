@@ -1,0 +1,241 @@
+//! Tests the filling of texts. The whole of each filled text is read by a library of its language.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::*;
+
+const REFERENCE: &str = "${nacre.value.x}";
+
+/// Fills `source`, in which `@` stands for the reference to `x`.
+fn filled(language: Kind, source: &str, value: Filling<'_>) -> Result<String, Flaw> {
+    let source = source.replace('@', REFERENCE);
+    let text = fill(&read(language, &source)?, &source, &|name| if name == "x" { value } else { Filling::Missing })?;
+    verify(language, &source, &text).map(|()| text)
+}
+
+/// Returns the keys of a document with the values as their parser prints them.
+fn parsed(language: Kind, text: &str) -> BTreeMap<String, String> {
+    use yaml_rust2::Yaml;
+    match language {
+        Kind::Yaml => {
+            let [Yaml::Hash(all)] = &yaml_rust2::YamlLoader::load_from_str(text).unwrap()[..] else {
+                panic!("{text:?}")
+            };
+            let print = |value: &Yaml| match value {
+                Yaml::String(text) => text.clone(),
+                Yaml::Integer(number) => number.to_string(),
+                Yaml::Real(_) => format!("{:?}", value.as_f64().unwrap()),
+                Yaml::Boolean(flag) => flag.to_string(),
+                other => panic!("{other:?} in {text:?}"),
+            };
+            all.iter().map(|(key, value)| (print(key), print(value))).collect()
+        }
+        Kind::Json => {
+            let all: BTreeMap<String, Value> = serde_json::from_str(text).unwrap();
+            all.into_iter()
+                .map(|(key, value)| (key, value.as_str().map_or_else(|| value.to_string(), Into::into)))
+                .collect()
+        }
+        Kind::Toml => {
+            let print = |value: &toml::Spanned<toml::de::DeValue<'_>>| {
+                value.get_ref().as_str().unwrap_or_else(|| &text[value.span()]).to_owned()
+            };
+            let all = toml::de::DeTable::parse(text).unwrap().into_inner();
+            all.iter().map(|(key, value)| (key.get_ref().to_string(), print(value))).collect()
+        }
+        Kind::Xml => {
+            let document = roxmltree::Document::parse(text).unwrap();
+            let content =
+                |node: roxmltree::Node<'_, '_>| node.attribute("v").or(node.text()).unwrap_or_default().to_owned();
+            document.root_element().children().map(|node| (node.tag_name().name().to_owned(), content(node))).collect()
+        }
+        Kind::Properties | Kind::Text | Kind::Html => {
+            // The library reads each `\u` as a character of its own.
+            let text = text.replace(r"\uD83D\uDE00", "😀");
+            let mut all = BTreeMap::new();
+            let mut reader = java_properties::PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8);
+            reader.read_into(|key, value| _ = all.insert(key, value)).unwrap();
+            all
+        }
+    }
+}
+
+/// A language, a source with the keys `a` and `z`, the value that `a` must get, and whether every text must fit.
+const PLACES: &[(Kind, &str, &str, bool)] = &[
+    (Kind::Yaml, "a: \"@\" # @\nz: end", "@", true),
+    (Kind::Yaml, "a: \"p\\t\n  @\n  @q\"\r\nz: end", "p\t @ @q", false),
+    (Kind::Yaml, "a: '@'\nz: end", "@", false),
+    (Kind::Yaml, "a: @\nz: end", "@", false),
+    (Kind::Yaml, "a: p@q\nz: end", "p@q", false),
+    (Kind::Yaml, "a: p\n  @\nz: end", "p @", false),
+    (Kind::Yaml, "{a: @, z: end}", "@", false),
+    (Kind::Yaml, "a: |-\n  @\nz: end", "@", false),
+    (Kind::Yaml, "a: >\n  p\n  @\nz: end", "p @\n", false),
+    (Kind::Json, r#"{"a": "\"@/@", "z": "end"}"#, "\"@/@", true),
+    (Kind::Json, r#"{"a": @, "z": "end"}"#, "@", false),
+    (Kind::Toml, "a = \"@\" # @\nz = 'end'", "@", true),
+    (Kind::Toml, "a = \"\"\"\n@\"\"\"\nz = 'end'", "@", true),
+    (Kind::Toml, "a = '@'\nz = 'end'", "@", false),
+    (Kind::Toml, "a = '''@'''\nz = 'end'", "@", false),
+    (Kind::Toml, "a = @\nz = 'end'", "@", false),
+    (Kind::Xml, "<r><a>&lt;@</a><z>end</z></r><!-- @ -->", "<@", true),
+    (Kind::Xml, "<r><a v='@'/><z>end</z></r>", "@", true),
+    (Kind::Xml, "<r><a><![CDATA[]@]]></a><z>end</z></r>", "]@", true),
+    (Kind::Properties, "# @\na=@\nz=end", "@", true),
+    (Kind::Properties, "a @\r\nz:end", "@", true),
+    (Kind::Properties, "a = p,\\\n    @@\nz=end", "p,@@", true),
+];
+
+const PARTS: &[&str] = &[
+    "\"",
+    "'",
+    "\\",
+    "#",
+    " #",
+    ": ",
+    ":",
+    "=",
+    " ",
+    "\t",
+    "\n",
+    "\r",
+    "\r\n",
+    "\nz: hacked",
+    "---",
+    "- ",
+    ",",
+    "[",
+    "]",
+    "{",
+    "}",
+    "]]>",
+    "<",
+    ">",
+    "&",
+    "&amp;",
+    "*",
+    "!",
+    "|",
+    "%",
+    "`",
+    "?",
+    "~",
+    "0",
+    "1",
+    "7",
+    ".",
+    "-",
+    "e",
+    "_",
+    "0x",
+    "true",
+    "yes",
+    "null",
+    "a",
+    "n",
+    "u0041",
+    "é",
+    "配",
+    "😀",
+    "\u{85}",
+    "\u{a0}",
+    "\u{2028}",
+    "\u{feff}",
+    "\u{7f}",
+    "\u{c}",
+    "\0",
+    "'''",
+    "\"\"\"",
+    REFERENCE,
+];
+
+#[test]
+fn the_parser_gets_exactly_the_value_or_the_text_is_not_filled() {
+    let mut random = fastrand::Rng::with_seed(183);
+    for &(language, source, expected, takes_all) in PLACES {
+        let mut taken = 0;
+        for _ in 0..1_500 {
+            let value: String = (0..random.usize(0..5)).map(|_| *random.choice(PARTS).unwrap()).collect();
+            let Ok(text) = filled(language, source, Filling::Plain(&value)) else {
+                let is_no_xml = language == Kind::Xml && value.contains(['\0', '\u{c}']);
+                assert!(!takes_all || is_no_xml, "{value:?} in {source:?}");
+                continue;
+            };
+            let wanted = [("a".to_owned(), expected.replace('@', &value)), ("z".to_owned(), "end".to_owned())];
+            assert_eq!(parsed(language, &text), wanted.into(), "{value:?} in {source:?} gives {text:?}");
+            taken += 1;
+        }
+        assert!(taken > 5, "{source:?} has taken {taken} values");
+    }
+}
+
+#[test]
+fn unquoted_yaml_takes_what_prints_back_unchanged() {
+    let takes = |value| filled(Kind::Yaml, "a: @", Filling::Plain(value)).is_ok();
+    for value in ["3306", "-1", "0", "0.5", "true", "10.0.0.1:3306", "1.2.3", "30s", "a b", "http://a/b?c=d#e", "配置"]
+    {
+        assert!(takes(value), "{value}");
+    }
+    let changed = "0123 08 1_000 +1 -0 1.10 1e3 .5 0x1F 0o7 12:30 .inf 2027-01-07 yes Off True y ~ null << *a &a !a a:";
+    for value in changed.split(' ').chain(["", " a", "a #b", "a: b", "99999999999999999999"]) {
+        assert!(!takes(value), "{value}");
+    }
+}
+
+#[test]
+fn a_secret_only_stands_where_every_text_fits() {
+    for &(language, source, _, takes_all) in PLACES.iter().filter(|(_, source, ..)| !source.contains("p\\t")) {
+        let outcome = filled(language, source, Filling::Secret(Some("1")));
+        assert_eq!(outcome.is_ok(), takes_all, "{source:?}");
+        assert!(outcome.err().is_none_or(|flaw| flaw.to_string().contains("needs double quotes")));
+    }
+    assert_eq!(filled(Kind::Text, "@", Filling::Secret(None)), Err(Flaw::Locked(vec!["x".into()])));
+}
+
+#[test]
+fn a_value_goes_into_other_texts_as_it_is_and_is_not_searched() {
+    assert_eq!(
+        filled(Kind::Html, "\u{feff}# @ ${a}", Filling::Plain("<${nacre.value.y}")).unwrap(),
+        "\u{feff}# <${nacre.value.y} ${a}"
+    );
+    assert_eq!(filled(Kind::Yaml, "a: |\n  @\n", Filling::Plain("1\n2")).unwrap(), "a: |\n  1\n  2\n");
+    assert_eq!(filled(Kind::Properties, "u.@=@", Filling::Plain("a:b")).unwrap(), r"u.a\u003Ab=a:b");
+}
+
+#[test]
+fn a_reference_in_a_comment_needs_no_value() {
+    for (language, source) in
+        [(Kind::Yaml, "a: 1 # @"), (Kind::Properties, " ! @\na=1"), (Kind::Xml, "<a><!-- @ --></a>")]
+    {
+        assert_eq!(filled(language, source, Filling::Missing).unwrap(), source.replace('@', REFERENCE));
+    }
+}
+
+#[test]
+fn each_flaw_names_its_cause() {
+    let large = "a".repeat(64 << 10);
+    for (language, source, value, said) in [
+        (Kind::Text, "${nacre.value.b} @ ${nacre.value.a}", "1", "the values a, b are missing"),
+        (Kind::Yaml, "a: 1\nb: ${nacre.value.x:80}", "1", "line 2: write a reference as"),
+        (Kind::Text, "${nacre.value.}", "1", "line 1: write a reference as"),
+        (Kind::Xml, "<a>\n<@/></a>", "b", "line 2: a reference can't stand here"),
+        (Kind::Yaml, "a: 1\nb: \"@", "1", "line 2: "),
+        (Kind::Json, "{\"a\": \"@\",}", "1", "needs a valid syntax"),
+        (Kind::Yaml, "a: 1\n@: 2", "a", "needs a valid syntax"),
+        (Kind::Yaml, "a: ${nacre.value.y}\nb: @", "0123", "line 2: the value x can't stand here"),
+        (Kind::Text, "@", " ", "would be blank"),
+        (Kind::Text, &"@".repeat(129), &large, "more than 8388608 bytes"),
+    ] {
+        let flaw = filled(language, source, Filling::Plain(value)).unwrap_err().to_string();
+        assert!(flaw.contains(said), "{source}: {flaw}");
+    }
+}
+
+#[test]
+fn the_syntax_check_takes_references_wherever_values_can_stand() {
+    for (language, source, ..) in PLACES {
+        assert_eq!(syntax::check(*language, &source.replace('@', REFERENCE)), None, "{source}");
+    }
+}
