@@ -9,6 +9,9 @@
 # The node keeps everything in the volume /var/lib/nacre: its data in data/, and its configuration in conf/. Properties can
 # also be set by environment variables. The node only starts if a setting says who may call it, such as
 # NACOS_CORE_AUTH_ENABLED=true, or NACRE_AUTH_ANONYMOUS_FROM with the networks that need no login.
+#
+# The image has no key for secrets. Pass one in NACRE_SECRETS_KEY, and keep it out of the volume, where it would be copied
+# together with the secrets that it protects.
 
 FROM rust:1.100-bookworm AS build
 WORKDIR /src

@@ -17,6 +17,8 @@ services:
       # Docker delivers the calls of this machine and of other containers from one of the private networks.
       NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
       NACRE_BACKUP_DIR: /var/backups/nacre
+    # For secrets, this file sets NACRE_SECRETS_KEY; see src/guide/installing.md.
+    env_file: [{ path: secrets.env, required: false }]
     volumes: ["data:/var/lib/nacre", "backups:/var/backups/nacre"]
     healthcheck:
       test: curl --fail --silent --noproxy '*' --max-time 5 http://127.0.0.1:8848/nacos/v1/console/health/readiness

@@ -138,6 +138,10 @@ spec:
           # Passwords and keys belong in these Secrets. Their keys are environment variables, such as
           # NACRE_AUTH_ADMIN_PASSWORD. The later Secret wins.
           envFrom:
+            # This one is for NACRE_SECRETS_KEY. You create it, so that no upgrade or removal of these objects can lose the key.
+            - secretRef:
+                name: nacre-secrets-key
+                optional: true
             - secretRef:
                 name: nacre-members
                 optional: true

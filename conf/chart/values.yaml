@@ -39,6 +39,9 @@ auth:
   # are where the chart can't see them, such as in the Secrets NAME and NAME-members.
   mode: all
 
+# The key for secrets needs no value. The pods take NACRE_SECRETS_KEY from the Secret NAME-secrets-key if you have created it,
+# where NAME is the name of the StatefulSet. The chart generates no key, because a tool that renders it anew would replace that.
+
 # The volume for the data of each node.
 persistence:
   # This fits the default quota and journal, also in a cluster. The chart refuses a size that is too small for them.

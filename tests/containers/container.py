@@ -22,6 +22,7 @@ from shell import eventually, run
 
 # This is in the network of the pods that src/guide/helm.md names.
 GATEWAY = "10.244.0.1"
+SECRET = "open-sesame"
 
 
 class Network:
@@ -128,3 +129,11 @@ class Container:
 
     def backups(self):
         return sorted(name for name in self.run("ls", "/var/backups/nacre").split() if name.endswith(".jsonl"))
+
+    def set_secret(self):
+        """Sets a secret by the command, and publishes a configuration that refers to it."""
+        self.run("nacre", "values", "set", "password", "--secret", SECRET)
+        self.call("POST", "cs/configs", dataId="login", group="SHOP", content="${nacre.value.password}")
+
+    def has_secret(self):
+        return self.ask("GET", "/nacos/v1/cs/configs", dataId="login", group="SHOP") == (200, SECRET)

@@ -67,6 +67,15 @@ class Chart(unittest.TestCase):
             notes = run("helm", "install", "nacre", "conf/chart", "--dry-run=client", "--set", values)
             self.assertEqual(f"WARNING: {values.split(',')[0]} opens" in notes, warns, values)
 
+    def test_the_pods_take_the_key_for_secrets_from_a_secret_that_the_chart_does_not_own(self):
+        objects = parse(render("--set", f"fullnameOverride=shop,{ALL_KINDS}"))
+        self.assertEqual([key for key in objects if key.startswith("Secret/")], [])
+        (container,) = objects["StatefulSet/shop"]["spec"]["template"]["spec"]["containers"]
+        # The first source loses against all others, so a key that the user has set elsewhere wins.
+        self.assertEqual(container["envFrom"][0], {"secretRef": {"name": "shop-secrets-key", "optional": True}})
+        notes = run("helm", "install", "shop", "conf/chart", "--dry-run=client", "--set", NETWORKS)
+        self.assertIn("create secret generic shop-nacre-secrets-key --from-literal=NACRE_SECRETS_KEY=", notes)
+
     def test_wrong_values_are_refused_with_a_reason(self):
         for values, reason in [
             ("replicaCount=2", "one of 1, 3"),
@@ -353,13 +362,15 @@ class Upgrade(unittest.TestCase):
         cls.reusing = shutil.copytree(ROOT / "conf/chart", folder / "reusing")
         shutil.copy(cls.released / "values.yaml", cls.reusing)
 
-    def test_the_objects_stay_the_same_but_for_the_type_of_the_volume_templates(self):
+    def test_the_objects_stay_the_same_but_for_the_type_of_the_volume_templates_and_the_key_for_secrets(self):
         single = "properties.nacos.core.auth.enabled=false"
         for values in (single, "replicaCount=3,auth.existingSecret=a,service.type=LoadBalancer"):
             flags = ["--set", f"image.tag=same,{values}"]
             expected = parse(run("helm", "template", "nacre", self.released, *flags))
             for claim in expected["StatefulSet/nacre"]["spec"]["volumeClaimTemplates"]:
                 claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
+            (container,) = pod_of(expected)["containers"]
+            container["envFrom"].insert(0, {"secretRef": {"name": "nacre-secrets-key", "optional": True}})
             for chart in ("conf/chart", self.reusing):
                 self.assertEqual(parse(run("helm", "template", "nacre", chart, *flags)), expected)
 

@@ -1,6 +1,7 @@
 """Runs the image as the Compose files describe it. Compose itself only reads them."""
 
 import json
+import shutil
 import signal
 import tempfile
 import unittest
@@ -19,8 +20,8 @@ OF_NACOS_3 = {
 }
 
 
-def services(text):
-    return json.loads(run("docker-compose", "--file=-", "config", "--format=json", input=text))["services"]
+def services(text, *flags):
+    return json.loads(run("docker-compose", *flags, "--file=-", "config", "--format=json", input=text))["services"]
 
 
 def single():
@@ -92,6 +93,29 @@ class InContainers(unittest.TestCase):
         nodes[0].fill()
         eventually(lambda: all(node.check_filled() for node in nodes))
 
+    def test_the_key_of_the_guide_reaches_all_nodes_but_no_volume(self):
+        node = self.up(single())
+        self.assertRaisesRegex(Failed, "no key for secrets", node.set_secret)
+        node.stop()
+
+        conf = shutil.copytree(ROOT / "conf", Path(tempfile.mkdtemp(), "conf"), ignore=shutil.ignore_patterns("*.env"))
+        (command,) = blocks("installing.md", "Give containers a key for secrets")
+        make_key = ["env", f"--chdir={conf.parent}", "sh", "-c", command]
+        run(*make_key)
+        key = (conf / "secrets.env").read_text().strip().removeprefix("NACRE_SECRETS_KEY=")
+        self.assertRaisesRegex(Failed, "exists", run, *make_key)
+        found = {}
+        for file in conf.glob("compose*.yaml"):
+            found |= services(file.read_text(), f"--project-directory={conf}")
+        self.assertEqual([service["environment"]["NACRE_SECRETS_KEY"] for service in found.values()], [key] * 4)
+
+        node = self.up(found["nacre"])
+        node.set_secret()
+        node.stop()
+        self.assertTrue(self.up(found["nacre"]).has_secret())
+        for file in filter(Path.is_file, self.volumes.rglob("*")):
+            self.assertNotIn(key.encode(), file.read_bytes(), file)
+
     def test_a_program_that_does_not_run_fails_the_build(self):
         (self.volumes / "foreign").write_bytes(b"\xcf\xfa\xed\xfe" + bytes(100))
         with image.locked(), self.assertRaisesRegex(Failed, 'STEP "RUN nacre --version"'):
@@ -104,6 +128,7 @@ class InContainers(unittest.TestCase):
         context = self.volumes / "context"
         run("mkdir", "-p", context / "src", context / "data", context / "logs")
         run("cp", "--recursive", "conf", context)
+        (context / "secrets.env").touch()
         with image.locked():
             compiler = image.buildah("from", "--pull=never", image.BASE).strip()
             image.buildah("copy", "--chmod=755", compiler, cargo, "/usr/bin/cargo")

@@ -29,6 +29,8 @@ PASSWORD = "NACRE_AUTH_ADMIN_PASSWORD=correct-horse-battery"
 IDENTITY = "NACOS_CORE_AUTH_SERVER_IDENTITY_KEY=nacre-node NACOS_CORE_AUTH_SERVER_IDENTITY_VALUE=0123456789abcdef"
 TOKEN_KEY = "NACOS_CORE_AUTH_DEFAULT_TOKEN_SECRET_KEY=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gdGVzdHMgb2YgcGFja2FnZXMu"
 LIST = "ns/instance/list?serviceName=orders"
+KEY = "/etc/nacre/secrets.key"
+MAKE_KEY = "head --bytes=32 /dev/urandom | base64"
 
 
 def pack(source, program, package):
@@ -204,7 +206,7 @@ class Package(unittest.TestCase):
         self.check_upgraded()
 
     def check_closed(self):
-        for file in ("/etc/nacre/application.properties", "/etc/default/nacre", "/var/lib/nacre/logs"):
+        for file in ("/etc/nacre/application.properties", KEY, "/etc/default/nacre", "/var/lib/nacre/logs"):
             self.sh(f"test -e {file}; runuser --user=nobody -- test ! -r {file}")
 
     def check_settings_are_read(self, port):
@@ -225,3 +227,67 @@ class Package(unittest.TestCase):
         self.sh(f"{INSTALL} old.deb")
         self.check_settings_are_read(8850)
         self.sh("dpkg --purge nacre; test -s /etc/default/nacre")
+
+    def set_secret(self):
+        self.sh("echo open-sesame | nacre values set password --secret")
+        self.sh("curl --fail 127.0.0.1:8848/nacos/v1/cs/configs -d 'dataId=a&group=A&content=${nacre.value.password}'")
+
+    def has_secret(self):
+        return self.sh("curl --silent '127.0.0.1:8848/nacos/v1/cs/configs?dataId=a&group=A'") == "open-sesame"
+
+    def test_a_secret_needs_no_step_and_survives_a_reinstallation_and_a_purge(self):
+        self.check_upgraded()
+        self.set_secret()
+        key = self.sh(f"cat {KEY}")
+        for step in ("true", "dpkg --remove nacre", "dpkg --purge nacre"):
+            self.sh(step)
+            self.check_upgraded()
+            self.assertEqual(self.sh(f"cat {KEY}"), key, step)
+            self.assertTrue(self.has_secret(), step)
+
+    def test_a_reader_of_the_settings_can_check_them_but_gets_no_key(self):
+        self.check_upgraded()
+        reader = "runuser --user=nobody --group=nacre-settings --"
+        self.sh(f"{reader} test -r /etc/nacre/application.properties; {reader} test ! -r {KEY}")
+        self.sh("mkdir -p /tmp/home; ln -sfT /etc/nacre /tmp/home/conf")
+        self.sh(f"{reader} nacre --home /tmp/home --check-config")
+        self.sh("nacre --home /var/lib/nacre --check-config; nacre store verify /var/lib/nacre/data")
+
+    def test_a_new_key_takes_over_from_the_old_one(self):
+        self.check_upgraded()
+        self.set_secret()
+        self.sh(f'sed -i "1i $({MAKE_KEY})" {KEY}; systemctl restart nacre; nacre values reseal')
+        self.sh(f"sed -i 2d {KEY}; systemctl restart nacre")
+        self.assertTrue(self.has_secret())
+
+    def test_a_key_that_was_there_before_the_package_is_used(self):
+        key = self.sh(f"mkdir /etc/nacre; umask 077; {MAKE_KEY} | tee {KEY}")
+        self.check_upgraded()
+        self.assertEqual(self.sh(f"cat {KEY}"), key)
+        self.set_secret()
+
+    def test_a_link_to_a_missing_key_stays(self):
+        self.sh(f"mkdir /etc/nacre; ln -s /mnt/key {KEY}")
+        self.check_upgraded()
+        self.sh(f"test -L {KEY}; test ! -e {KEY}")
+
+    def test_an_own_key_file_wins_and_an_own_key_adds(self):
+        self.check_upgraded()
+        self.set_secret()
+        own, drop_in = "/etc/nacre/own.key", "/etc/systemd/system/nacre.service.d/own.conf"
+        key = self.sh(f"{MAKE_KEY} | tee {own}").strip()
+        properties, variables = "/etc/nacre/application.properties", "/etc/default/nacre"
+        for file, text, uses_package_key in [
+            (properties, f"nacre.secrets.key-file={own}", False),
+            (properties, f"  nacre.secrets.keyFile : {own}", False),
+            (variables, f"NACRE_SECRETS_KEY_FILE={own}", False),
+            (variables, f"JAVA_OPT=-Dnacre.secrets.key-file={own}", False),
+            (drop_in, f"[Service]\nEnvironment=NACRE_SECRETS_KEY_FILE={own}", False),
+            (properties, f"#nacre.secrets.key-file={own}\nnacre.secrets.key-file= \r", True),
+            (properties, f"nacre.secrets.key={key}", True),
+            (variables, f"NACRE_SECRETS_KEY={key}", True),
+        ]:
+            with self.subTest(text):
+                self.sh(f"truncate --size=0 {properties} {variables} {drop_in}; echo '{text}' > {file}")
+                self.sh("systemctl daemon-reload; systemctl reset-failed; systemctl restart nacre")
+                self.assertEqual(self.has_secret(), uses_package_key)

@@ -3,7 +3,7 @@
 import json
 
 import control_plane
-from shell import Failed, eventually
+from shell import Failed, blocks, eventually
 from story import ADMIN, ANONYMOUS, UPGRADE, Story
 
 
@@ -55,6 +55,20 @@ class OneNode(Story):
         eventually(lambda: not self.nodes())
         self.follow("Install one node")
         self.check_nodes(1)
+
+    def test_a_secret_survives_an_upgrade_a_rollback_and_a_new_release(self):
+        self.follow("Install one node")
+        self.follow("Add a key for secrets")
+        self.nodes()[0].set_secret()
+        self.assertRaisesRegex(Failed, "already exists", self.follow, "Add a key for secrets")
+        self.follow("Change settings")
+        self.sh("helm rollback nacre --wait; helm uninstall nacre")
+        eventually(lambda: not self.nodes())
+        self.follow("Install one node")
+        (node,) = self.nodes()
+        self.assertTrue(node.has_secret())
+        copy = self.sh(blocks("helm.md", "Add a key for secrets")[1])
+        self.assertEqual(node.run("printenv", "NACRE_SECRETS_KEY"), f"{copy}\n")
 
     def test_the_monitor_finds_the_metrics_of_its_own_release(self):
         control_plane.define_monitoring()
