@@ -58,6 +58,11 @@ pub mod configurations {}
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/change-sets.md"))]
 pub mod change_sets {}
 
+/// Keeping passwords out of configurations, and using one file for all environments.
+///
+#[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/values.md"))]
+pub mod values {}
+
 /// The audit log of who changed what.
 ///
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/journal.md"))]

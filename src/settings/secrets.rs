@@ -14,6 +14,7 @@ use crate::model::encoding;
 
 const KEY: &str = "nacre.secrets.key";
 const KEY_FILE: &str = "nacre.secrets.key-file";
+const USUAL_FILE: &str = "conf/secrets.key";
 const MIN_KEY_BYTES: usize = 32;
 const MAX_FILE_BYTES: u64 = 64 << 10;
 
@@ -21,7 +22,7 @@ settings! {
     pub(super) struct SecretProperties {
         keys: Vec<Vec<u8>> = Key { is_secret: true, ..key(KEY, "") }, parse;
         /// The file with further keys, relative to the home folder.
-        file: String = key(KEY_FILE, ""), value::text;
+        file: String = key(KEY_FILE, USUAL_FILE), value::text;
     }
 }
 
@@ -32,33 +33,39 @@ fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
         lines.flat_map(|line| line.split(|c: char| c == ',' || c.is_whitespace())).filter(|word| !word.is_empty());
     let keys: Option<_> =
         words.map(|word| STANDARD.decode(word).ok().filter(|key| key.len() >= MIN_KEY_BYTES)).collect();
-    keys.ok_or_else(|| {
-        format!("Base64 of at least {MIN_KEY_BYTES} bytes for each key, as from `openssl rand -base64 32`")
-    })
+    keys.ok_or_else(allowed)
 }
 
-/// Returns the keys of the property, and then those of the file. A missing file stops no start, because the node can
+fn allowed() -> String {
+    format!("Base64 of at least {MIN_KEY_BYTES} bytes for each key, as from `openssl rand -base64 32`")
+}
+
+/// Returns the keys of the property, and then those of the file. An unreadable file stops no start, because the node can
 /// serve everything else without it. The file must not lie in one of the `copied` folders.
 pub(super) fn read(sources: &mut Sources, home: &Path, copied: [Option<&Path>; 2]) -> Result<Secret<Vec<Vec<u8>>>> {
     let SecretProperties { mut keys, file } = SecretProperties::read(sources)?;
-    if file.is_empty() {
-        return Ok(Secret(keys));
-    }
-    let path = tilde::resolve(home, Path::new(&file)).map_err(|allowed| sources.refuse(KEY_FILE, &allowed))?;
+    let file = if file.is_empty() { USUAL_FILE } else { &file };
+    let path = tilde::resolve(home, Path::new(file)).map_err(|allowed| sources.refuse(KEY_FILE, &allowed))?;
     let is_inside = |folder: &Path| {
         path.canonicalize().ok().zip(folder.canonicalize().ok()).is_some_and(|(file, folder)| file.starts_with(folder))
     };
     if copied.into_iter().flatten().any(is_inside) {
         return Err(sources.refuse(KEY_FILE, "a file outside of the data directory and the folder of the backups"));
     }
-    let of_file = match File::open(&path).and_then(|file| encoding::read_text(file, MAX_FILE_BYTES)) {
-        Ok(text) => parse(&text).map_err(|allowed| sources.refuse(KEY_FILE, &format!("a file with {allowed}")))?,
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        Err(error) => return Err(sources.refuse(KEY_FILE, &format!("a file that the node can read ({error})"))),
+    let malformed = || sources.refuse(KEY_FILE, &format!("a text file with {}", allowed()));
+    let lack = match File::open(&path).and_then(|file| encoding::read_text(file, MAX_FILE_BYTES)) {
+        Ok(text) => {
+            let of_file = parse(&text).map_err(|_| malformed())?;
+            let lack = of_file.is_empty().then(|| "it is empty".to_owned());
+            keys.extend(of_file);
+            lack
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound && file == USUAL_FILE => None,
+        Err(error) if [ErrorKind::InvalidData, ErrorKind::FileTooLarge].contains(&error.kind()) => {
+            return Err(malformed());
+        }
+        Err(error) => Some(error.to_string()),
     };
-    if of_file.is_empty() {
-        sources.warnings.push(format!("{KEY_FILE} names {}, which is missing or has no key", path.display()));
-    }
-    keys.extend(of_file);
+    sources.warnings.extend(lack.map(|why| format!("{} gives no key for secrets ({KEY_FILE}): {why}", path.display())));
     Ok(Secret(keys))
 }

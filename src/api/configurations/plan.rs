@@ -90,7 +90,8 @@ pub(super) fn make(
     }
     let labels = missing_labels(app, admitted, goals.labels, if options.read_only { BTreeSet::new() } else { used })?;
     plan.entries.sort_by(|a, b| (&a.namespace, &a.group, &a.data_id).cmp(&(&b.namespace, &b.group, &b.data_id)));
-    (plan.new_namespaces, plan.remarks) = (labels.iter().map(|(id, _)| id.to_string()).collect(), goals.remarks);
+    plan.new_namespaces = labels.iter().map(|(id, _)| id.to_string()).collect();
+    plan.remarks.splice(..0, goals.remarks);
     plan.spared = goals.spared;
     let terms = Terms { labels, message: options.message.trim().to_owned(), undoes: goals.undoes, ..terms };
     Ok(Prepared { plan, publications, drafts, terms })
@@ -175,7 +176,8 @@ impl Planner<'_> {
         self.names_bytes += GUARD_BYTES + key.as_str().len();
         self.prepared.terms.guards.push((key.clone(), version));
         if entry.action == Action::Unchanged {
-            entry.warnings.extend(flaw_of(self.app, &key).map(|flaw| format!("applications can't read it: {flaw}")));
+            let remark = flaw_of(self.app, &key).map(|flaw| format!("Applications can't read {key}: {flaw}."));
+            self.prepared.plan.remarks.extend(remark);
             return Ok(());
         }
         self.describe(entry, &key, (before, after.as_ref()), wanted.as_ref());

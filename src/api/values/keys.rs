@@ -31,8 +31,8 @@ impl Keys {
     fn first(&self) -> Result<&(KeyId, LessSafeKey)> {
         self.0.first().ok_or_else(|| {
             Error::Input(
-                "this node has no key for secrets; make one with `openssl rand -base64 32 > secrets.key`, name that file \
-                 in nacre.secrets.key-file, and restart the node"
+                "this node has no key for secrets; run `openssl rand -base64 32 > conf/secrets.key` in its home directory, or \
+                 set NACRE_SECRETS_KEY to such a key, and restart it"
                     .into(),
             )
         })

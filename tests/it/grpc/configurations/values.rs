@@ -128,7 +128,8 @@ fn no_change_leaves_a_text_without_its_value() {
     publish(address, "a.yaml", SOURCE, &[]).expect_refusal(400, "the value host is missing");
     set(address, "host", "one").expect_ok("set");
     server.publish("a.yaml", SOURCE);
-    let archive = server.change("GET", "/v1/cs/configs?exportV2=true&group=G").body;
+    server.change("POST", "/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev");
+    let archive = server.change("GET", "/v1/cs/configs?exportV2=true&group=G&ids=").body;
     server
         .upload("/v1/cs/configs?import=true&namespace=dev", &archive)
         .expect_refusal(400, "the value host is missing");
@@ -194,7 +195,7 @@ async fn a_preloaded_text_is_unavailable_until_it_has_its_values() {
     server.configuration("a.yaml").expect_refusal(503, "the values host, port are missing");
     wait_for_part(PATIENCE, "public/G/a.yaml", || run(&server, "status").out);
     run(&server, "values list").is(0, &["missing"]);
-    run(&server, &format!("configs diff {folder}")).is(0, &["applications can't read it"]);
+    run(&server, &format!("configs diff {folder}")).is(0, &["can't read public/G/a.yaml"]);
     let mut client = Client::connect_lively(port).await;
     let answer = client.succeed("ConfigBatchListenRequest", listening("", "a.yaml", &md5("old"))).await;
     assert_eq!(answer["changedConfigs"], json!([]));

@@ -27,7 +27,7 @@ fn a_member_without_the_key_follows_the_log_and_sends_its_clients_away() {
     wait_for_value(PATIENCE, "one unfit member", [true, true, false], || is_ready(&trio));
 
     trio.servers[2].configure(&keys(&[OLD_KEY]));
-    trio.restart(&[2]);
+    trio.servers[2].term_and_restart();
     trio.servers[2].wait_for_text(PATIENCE, "/v1/cs/configs?group=G&dataId=a.yaml", "password: \"two\"");
     wait_for_value(PATIENCE, "three fit members", [true; 3], || is_ready(&trio));
 }

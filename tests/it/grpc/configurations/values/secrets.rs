@@ -63,19 +63,18 @@ fn a_restore_without_the_key_loses_nothing() {
 
 #[test]
 fn files_of_keys_and_secrets_are_read_as_people_save_them() {
-    let mut server = Server::prepared(&[], "nacre.secrets.key-file=conf/secrets.key\n");
+    let mut server = Server::prepared(&[], "nacre.secrets.key-file=conf/mistyped.key\n");
     let home = server.home();
     let check = || execute(nacre().arg("--check-config").current_dir(&home));
     let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    check().is(0, &["is missing or has no key"]);
+    check().is(0, &["mistyped.key gives no key"]);
+    server.configure("");
+    assert!(!check().is(0, &[]).printed().contains("gives no key"));
     fs::write(home.join("conf/secrets.key"), "c2hvcnQ=\n").unwrap();
     assert!(!check().is(2, &["nacre.secrets.key-file", "at least 32 bytes"]).printed().contains("c2hvcnQ"));
     fs::write(home.join("conf/secrets.key"), utf16(&format!("\u{feff}# since May\r\n{NEW_KEY} \r\n\r\n{OLD_KEY}\r\n")))
         .unwrap();
     server.restart();
-    server.term();
-    restart_with_keys(&mut server, &[NEW_KEY]);
-    assert!(!check().is(0, &[]).printed().contains(NEW_KEY));
     for saved in [b"p\"#\\ \xc3\xa9\n".to_vec(), utf16("\u{feff}p\"#\\ é\r\n")] {
         fs::write(home.join("text"), saved).unwrap();
         let words = ["values", "set", "pw", "--secret", "--server", &server.address().to_string()];
@@ -83,8 +82,9 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
         server.publish("a", "${nacre.value.pw}");
         assert_eq!(server.configuration("a").text(), "p\"#\\ é");
     }
-    server.configure("nacre.secrets.key-file=conf/secrets.key\n");
-    server.term_and_restart();
+    fs::remove_file(home.join("conf/secrets.key")).unwrap();
+    restart_with_keys(&mut server, &[NEW_KEY]);
+    assert!(!check().is(0, &[]).printed().contains(NEW_KEY));
     assert_eq!(server.configuration("a").text(), "p\"#\\ é");
 
     server.configure("nacre.secrets.key=not-a-key\n");
@@ -92,6 +92,7 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
     fs::write(home.join("data/secrets.key"), NEW_KEY).unwrap();
     server.configure("nacre.secrets.key-file=data/secrets.key\n");
     check().is(2, &["outside of the data directory"]);
+    fs::remove_file(home.join("data/secrets.key")).unwrap();
 }
 
 #[test]
@@ -151,6 +152,7 @@ async fn a_secret_needs_a_right_of_its_own() {
     publish("a.yaml", SOURCE, "").expect_refusal(400, lack);
     by("writer", &format!("configs apply {} --yes", folder_with(&site.server, SOURCE))).is(2, &[lack]);
     publish("a.yaml", SOURCE, "&tag=canary").expect_ok("a gray release for others");
+    assert_eq!(notified(&mut client).await, ["", "a.yaml"]);
     site.by(&site.admin, "POST", "/v1/cs/variants/promote?group=G&dataId=a.yaml&grayName=tag_canary")
         .expect_refusal(400, lack);
     publish("a.yaml", SOURCE, "&force=true").expect_ok("a forced publication");
