@@ -8,6 +8,8 @@
 //! to lead to modules instead. These targets are in `links.md`. They come first, and in Markdown the first target of a
 //! name counts.
 
+#![allow(rustdoc::redundant_explicit_links, reason = "all pages share the targets in links.md")]
+
 /// The terms that the manual uses.
 ///
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/concepts.md"))]

@@ -250,7 +250,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
     let grace_ms = node.rules().outage_ms;
     let (mut apart_ms, mut last_date) = (node.awake_ms(), (date_ms(), Instant::now()));
     let demand_ticks = (grace_ms / DEMAND_CHECKS).div_ceil(TICK.as_millis() as u64).max(1);
-    for tick in 0_u64.. {
+    for tick in 0..=u64::MAX {
         tokio::time::sleep(TICK).await;
         if node.is_apart() {
             apart_ms = node.awake_ms();

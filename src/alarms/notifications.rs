@@ -101,7 +101,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
     shared.outbox.lock().remember(delivered.iter().filter_map(|(json, _)| serde_json::from_str(json).ok()));
     let mut sender = Sender { node: &*node, journal, shared, read: stored, stored };
     let (mut off_ms, mut last) = (node.started_ms(), NotifySettings::default());
-    for tick in 0_u64.. {
+    for tick in 0..=u64::MAX {
         let settings = shared.settings.read().clone();
         if std::mem::replace(&mut last, settings.clone()) != settings {
             shared.outbox.lock().forget_failures();

@@ -121,7 +121,7 @@ pub(crate) fn start(app: &Arc<App>) {
     *app.unfit.write() = judge.look(&signs(&app), 0);
     tokio::spawn(erased(async move {
         // The looks are the clock, so a pause of the whole process counts against nothing.
-        for looks in 1_u64.. {
+        for looks in 1..=u64::MAX {
             tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
             room::compare_disks(&app);
             let signs = signs(&app);

@@ -56,6 +56,7 @@ pub(crate) struct Pulse {
 
 /// The result of the latest question to a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "there is one link for each peer, and most have a pulse")]
 pub(crate) enum Link {
     Answers(Pulse),
     /// The peer answers, but not with a pulse, as a Nacos node does.

@@ -224,6 +224,6 @@ fn request_of(call: &Call<'_>, service: ServiceKey, mut record: InstanceRecord, 
         metadata: Some(Some(record.take_metadata())),
         app: call.introduction.app.clone(),
     };
-    let id = Some(record.instance_id.as_str().into()).filter(|_| !record.instance_id.is_empty());
+    let id = if record.instance_id.is_empty() { None } else { Some(record.instance_id.as_str().into()) };
     Request { id, ..Request::new(key_of(service, &record, ephemeral), Dialect::Connection).naming(named).of_library() }
 }

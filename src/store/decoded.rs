@@ -29,6 +29,7 @@ enum Item {
 impl Decoded {
     /// Moves the rows to new memory, and keeps this one for the next rows. Another core has read the new memory last,
     /// so writing it row by row would wait for that core each time.
+    #[expect(clippy::drain_collect, reason = "the memory has to stay")]
     pub(super) fn take(&mut self) -> Self {
         let taken = Self { texts: self.texts.clone(), rows: self.rows.drain(..).collect() };
         self.texts.clear();

@@ -19,7 +19,7 @@ fn child() {
     let mut opened = open(Path::new(&dir));
     let first = opened.report.sequence;
     println!("{}", opened.report.damage.unwrap_or_else(|| "sound".to_owned()));
-    for batch in first + 1.. {
+    for batch in first + 1..=u64::MAX {
         opened.store.append(&rows_of(batch)).unwrap();
         tick(&mut opened.store, NOW_MS + batch);
         println!("acked {batch}");
