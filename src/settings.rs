@@ -209,9 +209,7 @@ impl Config {
         let expected = if standalone && named_by != NamedBy::Nobody { cluster::expected_by(&sources) } else { None };
         warn_of_expectations(&mut sources, expected, server.function_mode);
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
-        sources.warnings.extend(predecessor::warnings(&home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
-        let backups = tilde::resolve(&home, Path::new(&backup.dir)).ok().filter(|dir| *dir != home.join(""));
-        let secret_keys = secrets::read(&mut sources, &home, [Some(&*data_dir), backups.as_deref()])?;
+        let secret_keys = secrets::read(&mut sources, &home, &data_dir, &backup.dir)?;
         let (auth, guards) = AuthSettings::read(&mut sources, &data_dir)?;
         let outside = OutsideSettings::read(&mut sources, &home)?;
         let log = LogSettings::read(&mut sources, &home)?;
@@ -367,7 +365,9 @@ fn data_dir(sources: &mut Sources, home: &Path, given: &str) -> Result<PathBuf> 
         (path, Source::Flag(_)) => (Path::new(""), path),
         (path, _) => (home, path),
     };
-    folder_of(sources, DATA_DIR_KEY, base, given)
+    let data_dir = folder_of(sources, DATA_DIR_KEY, base, given)?;
+    sources.warnings.extend(predecessor::warnings(home, &data_dir, Path::new(predecessor::IMAGE_HOME)));
+    Ok(data_dir)
 }
 
 /// Returns the folder that the property `key` names by the text `given`. A relative path is below `base`.

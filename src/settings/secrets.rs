@@ -41,15 +41,21 @@ fn allowed() -> String {
 }
 
 /// Returns the keys of the property, and then those of the file. An unreadable file stops no start, because the node can
-/// serve everything else without it. The file must not lie in one of the `copied` folders.
-pub(super) fn read(sources: &mut Sources, home: &Path, copied: [Option<&Path>; 2]) -> Result<Secret<Vec<Vec<u8>>>> {
+/// serve everything else without it. The file must not lie in a folder that people copy as a whole.
+pub(super) fn read(
+    sources: &mut Sources,
+    home: &Path,
+    data_dir: &Path,
+    backup_dir: &str,
+) -> Result<Secret<Vec<Vec<u8>>>> {
     let SecretProperties { mut keys, file } = SecretProperties::read(sources)?;
     let file = if file.is_empty() { USUAL_FILE } else { &file };
     let path = tilde::resolve(home, Path::new(file)).map_err(|allowed| sources.refuse(KEY_FILE, &allowed))?;
     let is_inside = |folder: &Path| {
         path.canonicalize().ok().zip(folder.canonicalize().ok()).is_some_and(|(file, folder)| file.starts_with(folder))
     };
-    if copied.into_iter().flatten().any(is_inside) {
+    let backups = tilde::resolve(home, Path::new(backup_dir)).ok().filter(|dir| dir != home);
+    if is_inside(data_dir) || backups.is_some_and(|dir| is_inside(&dir)) {
         return Err(sources.refuse(KEY_FILE, "a file outside of the data directory and the folder of the backups"));
     }
     let malformed = || sources.refuse(KEY_FILE, &format!("a text file with {}", allowed()));

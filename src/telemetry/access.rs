@@ -30,7 +30,7 @@ use crate::os::clock::wall_now;
 
 /// Query parameters that are secret whatever their names say. `content` is the text of a configuration, which often contains
 /// passwords. The others are patterns to look for in such texts.
-const TEXTS: &[&str] = &["content", "config_detail", "configdetail"];
+const TEXTS: &[&str] = &["content", "text", "config_detail", "configdetail"];
 /// Query parameters that only sound secret.
 const HARMLESS: &[&str] = &["key", "keys", "keyword"];
 /// Names of query parameters that say what a request is about. Only these are shown behind a secret.

@@ -14,6 +14,7 @@ mod styles;
 mod tests;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use super::syntax;
 use crate::model::configuration::reference::{self, Flaw, Slot, Style, Template};
@@ -71,7 +72,7 @@ pub(crate) fn fill<'v>(template: &Template, source: &str, value: &dyn Fn(&str) -
         let written = source.get(place.clone()).ok_or(Flaw::Incomplete)?;
         let used: Vec<_> =
             reference::find(written).filter_map(|(_, name)| name.map(|name| (name, value(name)))).collect();
-        let unfit = |names: Vec<&str>, remedy| {
+        let unfit = |names: BTreeSet<&str>, remedy| {
             let first = reference::find(written).next().map_or(0, |(first, _)| first.start);
             Flaw::Unfit(line_at(source, place.start + first), names.into_iter().map(Into::into).collect(), remedy)
         };
@@ -80,13 +81,20 @@ pub(crate) fn fill<'v>(template: &Template, source: &str, value: &dyn Fn(&str) -
         if !styles::takes_every_text(*style) && secrets.clone().next().is_some() {
             return Err(unfit(secrets.map(|(name, _)| *name).collect(), "a secret needs double quotes around it"));
         }
-        let Some(bytes) = used.iter().map(|(_, filling)| filling.text().map(str::len)).sum::<Option<usize>>() else {
-            continue;
-        };
-        if filled.len() + bytes > MAX_TEXT_BYTES {
-            return Err(Flaw::Size);
+        // The size is checked first, so that a small source can't take much memory.
+        let line_end = styles::line_end(*style, written);
+        let size = |text: &str| text.len() + line_end.len() * memchr::memchr_iter(b'\n', text.as_bytes()).count();
+        let mut bytes = 0;
+        for (_, filling) in &used {
+            bytes += filling.text().map_or(0, size);
+            if filled.len() + bytes > MAX_TEXT_BYTES {
+                return Err(Flaw::Size);
+            }
         }
-        let slot = fill_slot(*style, written, &|name| value(name).text().unwrap_or_default());
+        if used.iter().any(|(_, filling)| filling.text().is_none()) {
+            continue;
+        }
+        let slot = fill_slot(*style, written, &line_end, &|name| value(name).text().unwrap_or_default());
         filled.push_str(source.get(end..place.start).unwrap_or_default());
         filled += &slot.ok_or_else(|| unfit(used.iter().map(|(name, _)| *name).collect(), styles::remedy(*style)))?;
         end = place.end;
@@ -109,8 +117,8 @@ pub(crate) fn fill<'v>(template: &Template, source: &str, value: &dyn Fn(&str) -
 }
 
 /// Returns a slot with its values, unless its parser would read anything else than them.
-fn fill_slot<'v>(style: Style, written: &str, value: &dyn Fn(&str) -> &'v str) -> Option<String> {
-    let filled = replace(written, |name| styles::escape(style, written, value(name)));
+fn fill_slot<'v>(style: Style, written: &str, line_end: &str, value: &dyn Fn(&str) -> &'v str) -> Option<String> {
+    let filled = replace(written, |name| styles::escape(style, line_end, value(name)));
     let expected = replace(&styles::parse(style, written)?, |name| value(name).into());
     (styles::parse(style, &filled)? == expected && styles::keeps_type(style, &filled)).then_some(filled)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::check::{Trial, present_secrets};
+use super::check::{Trial, present};
 use super::rights::{self, Exposure, Readers};
 use super::{filling, namespace_of, table};
 use crate::api::configurations::publish::{Publication, Publisher};
@@ -12,7 +12,7 @@ use crate::auth::access::{Access, Action, Names};
 use crate::error::{Error, Result};
 use crate::model::configuration::value::{Body, SHARED, ValueKey};
 use crate::model::configuration::{Configuration, Content, Key, Text, reference, variant};
-use crate::registry::Known;
+use crate::registry::{Known, Visible};
 use crate::wire::references::{self, Filling};
 use crate::wire::syntax;
 use crate::wire::values::{Listed, MASK, Reference, Review, State};
@@ -66,8 +66,8 @@ pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Ve
         found.splice(..0, table(app).values_of(namespace));
     }
     let mut all: Vec<Listed> = found.iter().map(|one| line(one.0.name(), Some(one))).collect();
-    let is_missing = |name: &&Box<str>| namespace != SHARED && table(app).value_named(namespace, name).is_none();
-    all.extend(users.keys().filter(is_missing).map(|name| line(name, None)));
+    let is_missing = |name: &str| namespace != SHARED && table(app).value_named(namespace, name).is_none();
+    all.extend(users.keys().filter(|name| is_missing(name)).map(|name| line(name, None)));
     all.sort_by(|a, b| a.name.cmp(&b.name));
     if !rights::may_list(app, admitted, namespace) {
         all.retain(|one| one.kind == State::Secret && rights::has_secret(app, admitted, namespace, &one.name));
@@ -113,8 +113,8 @@ pub(crate) async fn review(app: &App, by: &Publisher, publication: Publication) 
     let Publication { key, text, kind, details } = publication;
     [Action::Read, Action::Write].into_iter().try_for_each(|action| require(app, &by.admitted, action, &key))?;
     by.admitted.require_current()?;
-    let mut dropped: Vec<String> =
-        present_secrets(app, &key, variant::name_in(&details)).into_iter().map(Into::into).collect();
+    let present = present(app, &key, variant::name_in(&details));
+    let mut dropped: Vec<String> = present.iter().flat_map(Visible::secrets).map(ToString::to_string).collect();
     if reference::find(&text).next().is_none() {
         return Ok(Review { dropped, ..Review::default() });
     }
@@ -123,11 +123,11 @@ pub(crate) async fn review(app: &App, by: &Publisher, publication: Publication) 
     let trial =
         configurations::work(app, by.peer, move || Trial::of(registry.configurations(), &tried, kind, &text)).await?;
     dropped.retain(|name| trial.outcome.is_ok() && !trial.template.uses(name));
-    let reference = |(name, found): (&Box<str>, &Option<_>)| {
+    let reference = |(name, found): (&str, &Option<_>)| {
         let (kind, text) = describe(found.as_ref());
-        Reference { name: name.to_string(), kind, text }
+        Reference { name: name.to_owned(), kind, text }
     };
-    let references = trial.template.names.iter().zip(&trial.used).map(reference).collect();
+    let references = trial.template.names.iter().map(|name| &**name).zip(&trial.used).map(reference).collect();
     let content = Content { text: Text::of(b""), kind, details };
     let readers = if content.variant().is_some() { Readers::ByRule(content) } else { Readers::Of(None) };
     let lockouts = rights::lockouts(app, vec![Exposure { key, readers, secrets: trial.secrets() }]).await;

@@ -8,12 +8,11 @@ use tokio::sync::RwLockReadGuard;
 use super::rights::{self, Exposure, Readers};
 use super::{filling, table};
 use crate::api::configurations::publish::{Checks, Publication, Publisher};
-use crate::api::configurations::{self, texts::SMALL_BYTES};
-use crate::api::{App, current};
+use crate::api::{App, configurations, current};
 use crate::error::{Error, Result};
-use crate::model::configuration::reference::{Flaw, Template};
+use crate::model::configuration::reference::{self, Flaw, Template};
 use crate::model::configuration::{Condition, Draft, Key, Kind, NumberedPiece, Piece, TextId, variant};
-use crate::registry::{Changed, Configurations, Used};
+use crate::registry::{Changed, Configurations, Used, Visible};
 use crate::wire::{references, syntax};
 
 /// What would become of a source.
@@ -129,10 +128,9 @@ fn refusal(key: &Key, flaw: &Flaw) -> Error {
     Error::Input(format!("{key}: {flaw}"))
 }
 
-/// Returns the secrets that the readers of a `variant`, or of the current text, have now.
-pub(super) fn present_secrets(app: &App, key: &Key, variant: Option<&str>) -> Vec<Box<str>> {
-    let present = table(app).visible_as(key, variant).or_else(|| table(app).visible_as(key, None));
-    present.map(|present| present.secrets().to_vec()).unwrap_or_default()
+/// Returns the text that a publication of a `variant`, or of the current text, takes the place of.
+pub(super) fn present(app: &App, key: &Key, variant: Option<&str>) -> Option<Visible> {
+    table(app).visible_as(key, variant).or_else(|| table(app).visible_as(key, None))
 }
 
 /// Fails if a publication drops the reference to a secret. A tool that writes back what it has read does so, and its
@@ -143,20 +141,16 @@ pub(in crate::api) async fn require_kept_secrets(app: &App, by: &Publisher, new:
     if by.checks != Checks::All || filled.iter().all(|filled| filled.secrets.is_empty()) {
         return Ok(());
     }
-    let mut dropped = present_secrets(app, key, variant::name_in(details));
-    let language = syntax::language(table(app).kind_under(key, *kind, details), key.data_id());
-    let is_small = text.len() <= SMALL_BYTES;
-    let source = text.clone();
-    let read = move || references::read(language, &source);
-    let template = if is_small { read() } else { configurations::work(app, by.peer, read).await? };
-    match template {
-        Ok(template) => dropped.retain(|name| !template.uses(name)),
-        Err(flaw) if crate::model::configuration::reference::find(text).next().is_some() => {
-            return Err(refusal(key, &flaw));
-        }
-        Err(_) => {}
-    }
-    dropped.first().map_or(Ok(()), |name| {
+    let Some(present) = present(app, key, variant::name_in(details)) else { return Ok(()) };
+    // Such a tool seldom names the type, but its text has the comments of the present one.
+    let kind = if *kind == Kind::Text { present.source().content.kind } else { *kind };
+    let (language, source) = (syntax::language(kind, key.data_id()), text.clone());
+    let template = configurations::work(app, by.peer, move || references::read(language, &source)).await?;
+    let is_kept = |name: &str| match &template {
+        Ok(template) => template.uses(name),
+        Err(_) => reference::find(text).any(|(_, found)| found == Some(name)),
+    };
+    present.secrets().iter().find(|name| !is_kept(name)).map_or(Ok(()), |name| {
         Err(Error::Input(format!(
             "{key}: the new text drops the reference to the secret {name}, so it may have the secret itself; edit the \
              source, which `nacre configs get` prints, or publish with force=true"

@@ -147,10 +147,17 @@ impl Exposure {
             Readers::Of(variant) => variants::read_by(app, listener) == *variant,
             Readers::ByRule(content) => content.rule().is_some_and(|rule| variants::would_reach(app, rule, listener)),
         };
-        let (Some(user), true) = (&listener.user, is_concerned) else { return Vec::new() };
+        let Some(user) = &listener.user else { return Vec::new() };
+        if !is_concerned {
+            return Vec::new();
+        }
         let present = table(app).visible(&self.key, || listener.reader());
-        let is_new = |name: &&Box<str>| present.as_ref().is_none_or(|present| !present.secrets().contains(name));
-        self.secrets.iter().filter(is_new).filter_map(|name| lack(app, user, &self.key, name)).collect()
+        let had = present.as_ref().map_or(&[][..], Visible::secrets);
+        self.secrets
+            .iter()
+            .filter(|name| !had.contains(name))
+            .filter_map(|name| lack(app, user, &self.key, name))
+            .collect()
     }
 }
 

@@ -129,7 +129,7 @@ fn dialogs(view: &View) -> Markup {
     let set = html! {
         (hidden([("namespaceId", &*view.namespace)]))
         (field(words.name, name, ""))
-        (field(own.kind, kinds, ""))
+        (field(own.value_kind, kinds, ""))
         (field(own.value_text, text, own.value_effect))
     };
     let delete = html! { (hidden([("namespaceId", ""), ("name", "")])) p { (own.delete_value_effect) } };

@@ -25,6 +25,7 @@ words! {
     new_value: "New value" / "新建变量";
     set_value: "Set a value" / "设置变量";
     set_more: "Set …" / "设置……";
+    value_kind: "Kind" / "类型";
     value_text: "Text" / "值";
     value_name_rule: "Letters from A to Z, digits, -, _ and ." / "英文字母、数字、-、_ 和 .";
     value_effect: "All configurations that use the value change at once. Values have no history." / "所有使用此变量的配置会同时更新。变量没有历史版本。";

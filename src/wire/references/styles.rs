@@ -33,16 +33,21 @@ pub(super) fn remedy(style: Style) -> &'static str {
     }
 }
 
-/// Returns `value` as it has to stand in the slot that is `written` in this style.
-pub(super) fn escape<'v>(style: Style, written: &str, value: &'v str) -> Cow<'v, str> {
+/// Returns what ends a line within a slot and begins the next one.
+pub(super) fn line_end(style: Style, written: &str) -> String {
+    if style != Style::YamlBlock {
+        return String::new();
+    }
+    let first = written.lines().skip(1).find(|line| !line.trim().is_empty()).unwrap_or_default();
+    ["\n", first.strip_suffix(first.trim_start_matches(' ')).unwrap_or_default()].concat()
+}
+
+/// Returns `value` as it has to stand in a slot with this style and this [`line_end`].
+pub(super) fn escape<'v>(style: Style, line_end: &str, value: &'v str) -> Cow<'v, str> {
     match style {
         Style::Verbatim | Style::YamlPlain { .. } | Style::TomlLiteral | Style::Bare => value.into(),
         Style::YamlSingleQuoted => value.replace('\'', "''").into(),
-        Style::YamlBlock => {
-            let first = written.lines().skip(1).find(|line| !line.trim().is_empty()).unwrap_or_default();
-            let indentation = first.strip_suffix(first.trim_start_matches(' ')).unwrap_or_default();
-            value.replace('\n', &format!("\n{indentation}")).into()
-        }
+        Style::YamlBlock => value.replace('\n', line_end).into(),
         Style::YamlDoubleQuoted | Style::JsonString | Style::TomlBasic => with_backslashes(style, value).into(),
         Style::PropertyKey | Style::PropertyValue => with_backslashes(style, value).into(),
         Style::XmlText | Style::XmlAttribute => with_entities(style, value).into(),

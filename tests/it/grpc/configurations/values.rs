@@ -158,6 +158,23 @@ fn no_change_leaves_a_text_without_its_value() {
 }
 
 #[test]
+fn a_reader_of_properties_gets_exactly_the_value() {
+    let server = Server::start(&["--durability", "off"]);
+    set(server.address(), "x", "1").expect_ok("set");
+    let source = "# @\na=@\nb @\r\nc = p,\\\n    @@\nz:end".replace('@', "${nacre.value.x}");
+    server.publish("a.properties", &source);
+    let characters: Vec<char> = "\"'\\#!:= \t\n\r\u{c}\0nu0é配\u{85}\u{feff}".chars().collect();
+    let mut random = fastrand::Rng::with_seed(183);
+    for _ in 0..500 {
+        let value: String = (0..random.usize(0..6)).map(|_| random.choice(&characters).unwrap()).collect();
+        set(server.address(), "x", &value).expect_ok(&value);
+        let read = java_properties::read(&*server.configuration("a.properties").body).unwrap();
+        let wanted = [("a", &*value), ("b", &value), ("c", &format!("p,{value}{value}")), ("z", "end")];
+        assert_eq!(read, wanted.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+    }
+}
+
+#[test]
 fn bad_names_and_sizes_are_refused_and_filled_texts_count_against_the_quota() {
     let mut server = Server::configured(&[], "nacre.configurations.quota-bytes=1MB\n");
     let (address, largest) = (server.address(), "x".repeat(64 << 10));

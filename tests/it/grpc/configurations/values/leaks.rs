@@ -86,6 +86,7 @@ async fn use_secret(server: &Server, port: u16) -> [Client; 2] {
             said.push(server.post(VALUES, content_type, wrong.to_string().as_bytes()).text());
         }
     }
+    said.push(server.ask("POST", &format!("{VALUES}?name=pw&text={MARK}")).text());
     said.iter().for_each(|text| assert_clean(text, text.as_bytes()));
     clients
 }
