@@ -199,9 +199,9 @@ pub fn run() -> ExitCode {
 
 /// Returns the definition of all commands and flags.
 fn program() -> clap::Command {
-    // With so many commands, the first screen has no line for this flag. `nacre serve -h` shows it.
-    usage::shorten(Cli::command())
-        .mut_args(|flag| if flag.get_long() == Some("check-config") { flag.hide_short_help(true) } else { flag })
+    // With so many commands, the first screen has no line for these flags. `nacre serve -h` shows them.
+    let is_left_out = |flag: &clap::Arg| matches!(flag.get_long(), Some("check-config" | "data-dir"));
+    usage::shorten(Cli::command()).mut_args(|flag| if is_left_out(&flag) { flag.hide_short_help(true) } else { flag })
 }
 
 /// Parses the command line.

@@ -111,8 +111,9 @@ pub(super) fn run(flags: &ValuesFlags) -> Result<Verdict> {
         }
         ValuesCommand::List => {
             let all: Vec<Listed> = read(&remote, remote.client.get(&target(PATH, &[("namespaceId", namespace)]))?)?;
-            let text =
-                if all.is_empty() { terminal::sentence(&format!("No value is set in {place}.")) } else { table(&all) };
+            let scope = remote.client.user().map(|user| format!(", as far as {user} may see")).unwrap_or_default();
+            let none = || terminal::sentence(&format!("No value is set in {place}{scope}."));
+            let text = if all.is_empty() { none() } else { table(&all) };
             show(terminal::json(&all), text).map(|()| Verdict::Good)
         }
         ValuesCommand::Remove { name, force } => {

@@ -34,8 +34,8 @@ pub(super) fn check(call: &Call<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Returns the only namespace that a request by IDs may reach, if it names one by any parameter.
-pub(super) fn of_ids(call: &Call<'_>) -> Result<Option<String>> {
+/// Returns the namespace that a request names by any parameter. A request by IDs may reach no other.
+pub(super) fn named(call: &Call<'_>) -> Result<Option<String>> {
     let mut named = PARAMETERS.into_iter().filter_map(|name| call.params.given(name));
     let first = named.next();
     if named.any(|other| Some(other) != first) {
@@ -56,7 +56,7 @@ fn own_parameters(call: &Call<'_>) -> &'static [&'static str] {
         "/v1/cs/configs" if is_post && has(call, "import", "true") => &[NAMESPACE],
         "/v1/cs/configs" if !is_post && has(call, "delType", "ids") => &[],
         "/v1/cs/configs" | "/v1/cs/history/rollback" => &[TENANT],
-        "/v1/cs/variants" | "/v1/cs/variants/promote" => &[TENANT, ID],
+        "/v1/cs/variants" | "/v1/cs/variants/promote" | "/v1/cs/values/review" => &[TENANT, ID],
         "/v1/console/namespaces" if is_post => &[CUSTOM_ID],
         "/v1/console/namespaces" if *call.method == Method::PUT => &[NAMESPACE],
         "/v3/console/core/namespace" if is_post => &[CUSTOM_ID, ID],

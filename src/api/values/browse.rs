@@ -6,7 +6,7 @@ use super::check::{Trial, present};
 use super::rights::{self, Exposure, Readers};
 use super::{filling, namespace_of, table};
 use crate::api::configurations::publish::{Publication, Publisher};
-use crate::api::configurations::{self, check_serving, may, require, require_access, texts};
+use crate::api::configurations::{self, check_serving, may, require, texts};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::error::{Error, Result};
@@ -29,7 +29,8 @@ fn describe(found: Option<&(ValueKey, Known)>) -> (State, Option<String>) {
 }
 
 /// Returns the own, the shared and the missing values of a namespace, in the order of their names. Whoever may not read
-/// all its configurations only sees the secrets that they have a right to. This is slow work.
+/// all its configurations only sees the values of those that they may read, and the secrets that they have a right to.
+/// This is slow work.
 pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Vec<Listed>> {
     let namespace = namespace_of(namespace)?;
     check_serving(app, admitted)?;
@@ -70,10 +71,9 @@ pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Ve
     all.extend(users.keys().filter(|name| is_missing(name)).map(|name| line(name, None)));
     all.sort_by(|a, b| a.name.cmp(&b.name));
     if !rights::may_list(app, admitted, namespace) {
-        all.retain(|one| one.kind == State::Secret && rights::has_secret(app, admitted, namespace, &one.name));
-        if all.is_empty() {
-            require_access(app, admitted, Access::Configuration(Action::Read), || Names::group(namespace, "*"))?;
-        }
+        let is_own_secret =
+            |one: &Listed| one.kind == State::Secret && rights::has_secret(app, admitted, namespace, &one.name);
+        all.retain(|one| !one.used_by.is_empty() || is_own_secret(one));
     }
     Ok(all)
 }

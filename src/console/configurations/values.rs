@@ -76,9 +76,9 @@ fn row(view: &View, one: &Listed) -> Markup {
                     State::Missing => (badge(Severity::Bad, own.is_missing)),
                 }
             }
-            td.long.mono {
-                @if one.kind == State::Secret { (MASK) }
-                (text.chars().take(MAX_CHARS).collect::<String>())
+            td.long {
+                @if one.kind == State::Secret { code { (MASK) } }
+                @if !text.is_empty() { code { (text.chars().take(MAX_CHARS).collect::<String>()) } }
                 @if text.chars().nth(MAX_CHARS).is_some() { "…" }
             }
             td.long data-label=(own.used_by) { (users(view, &one.used_by)) }

@@ -72,7 +72,7 @@ pub(in crate::http) fn export_chosen(
 ) -> Result<Step> {
     // An archive has no place for the namespace.
     let query = Query { tenant: Key::namespace_of(&query.tenant)?.to_owned(), ..query };
-    let only = if ids.is_empty() { None } else { aim::of_ids(call)? };
+    let only = if ids.is_empty() { None } else { aim::named(call)? };
     slowly(call, move |app, admitted| {
         let found = if ids.is_empty() {
             search::search(app, admitted, &query)?
@@ -87,7 +87,7 @@ pub(in crate::http) fn export_chosen(
 /// Removes the configurations in `ids`, and then sends `answer`.
 pub(in crate::http) fn remove_by_ids(call: &Call<'_>, answer: Reply) -> Result<Step> {
     let (ids, by) = (ids(call)?.ok_or_else(|| missing("ids", "List"))?, publisher(call)?);
-    let only = aim::of_ids(call)?;
+    let only = aim::named(call)?;
     slowly(call, move |app, admitted| {
         let found = search::by_ids(app, admitted, Action::Write, only.as_deref(), ids.into_iter())?;
         let (app, keys) = (app.clone(), found.into_values().map(|(key, _)| key).collect());

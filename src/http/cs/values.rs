@@ -1,18 +1,19 @@
 //! Handles the routes at and below `/v1/cs/values`, which only nacre has.
 
-use super::variants::{key, namespace};
+use super::variants::key;
 use super::{private_json, publication, publisher, wait};
 use crate::api::configurations::publish::{Checks, Publisher};
 use crate::api::configurations::{self, change_sets};
 use crate::api::values::{browse, change};
 use crate::error::{Error, Result};
+use crate::http::aim;
 use crate::http::call::{Call, Step};
 use crate::wire::json;
 use crate::wire::values::Setting;
 
 /// Handles `GET /v1/cs/values`: lists those that hold in a namespace, or with `*` the shared ones.
 pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
-    let namespace = namespace(call)?.to_owned();
+    let namespace = aim::named(call)?.unwrap_or_default();
     wait(call, |app, by| async move {
         Ok(Step::Blocking(Box::new(move || private_json(json::to_vec(&browse::list(&app, &by.admitted, &namespace)?)))))
     })
@@ -20,11 +21,11 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `POST /v1/cs/values`, whose body is a [`Setting`].
 pub(in crate::http) fn set(call: &Call<'_>) -> Result<Step> {
-    let setting: Setting = change_sets::parse(call.body)?;
-    // A namespace among the parameters would be passed over, and the value would go into the public one.
-    if call.params.iter().any(|(name, _)| ["namespaceId", "tenant", "secret"].contains(&name)) {
+    // Such parameters would be passed over, and the text would go into the public namespace as a plain value.
+    if aim::named(call)?.is_some() || call.params.given("secret").is_some() {
         return Err(Error::Input("namespaceId and secret belong into the JSON of the body".into()));
     }
+    let setting: Setting = change_sets::parse(call.body)?;
     let by = publisher(call)?;
     let by = if setting.force { Publisher { checks: Checks::Forced, ..by } } else { by };
     wait(call, |app, _| async move { Step::json(json::to_vec(&change::set(&app, &by, &setting).await?)) })
@@ -32,12 +33,15 @@ pub(in crate::http) fn set(call: &Call<'_>) -> Result<Step> {
 
 /// Handles `DELETE /v1/cs/values`: answers whether there was such a value.
 pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
-    let (namespace, name) = (namespace(call)?.to_owned(), call.present("name")?.to_owned());
+    let (namespace, name) = (aim::named(call)?.unwrap_or_default(), call.present("name")?.to_owned());
     wait(call, |app, by| async move { Step::json(json::to_vec(&change::remove(&app, &by, &namespace, &name).await?)) })
 }
 
 /// Handles `POST /v1/cs/values/reseal`.
 pub(in crate::http) fn reseal(call: &Call<'_>) -> Result<Step> {
+    if aim::named(call)?.is_some() {
+        return Err(Error::Input("this covers the secrets of all namespaces; name none".into()));
+    }
     wait(call, |app, by| async move { Step::json(json::to_vec(&change::reseal(&app, &by).await?)) })
 }
 

@@ -13,17 +13,13 @@ use crate::model::configuration::{Key, detail};
 use crate::wire::answer::print;
 use crate::wire::configuration::limits;
 
-/// Returns the namespace of a request. Scripts use nacre's own routes beside those of `/v3`, so both of its names count.
-pub(super) fn namespace<'c>(call: &'c Call<'_>) -> Result<&'c str> {
+/// Returns the key of a request. Scripts use these routes beside those of `/v3`, so both names of the namespace count.
+pub(super) fn key(call: &Call<'_>) -> Result<Key> {
     let [tenant, namespace] = ["tenant", "namespaceId"].map(|name| call.params.given(name));
     if tenant.zip(namespace).is_some_and(|(tenant, namespace)| tenant != namespace) {
         return Err(Error::Input("tenant and namespaceId name different namespaces".into()));
     }
-    Ok(tenant.or(namespace).unwrap_or_default())
-}
-
-pub(super) fn key(call: &Call<'_>) -> Result<Key> {
-    Ok(Key::new(namespace(call)?, call.present("group")?, call.present("dataId")?)?)
+    Ok(Key::new(tenant.or(namespace).unwrap_or_default(), call.present("group")?, call.present("dataId")?)?)
 }
 
 fn required_rule<'c>(call: &'c Call<'_>) -> Result<Rule<'c>> {

@@ -57,6 +57,28 @@ async fn what_only_a_survivor_listens_to_is_no_suspect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_value_is_a_suspect_for_those_who_read_it() {
+    let (server, port) = Server::with_grpc(&[], PROPERTIES);
+    let set = |name: &str, text: &str| {
+        let body = json!({"name": name, "text": text}).to_string();
+        server.post("/v1/cs/values", "application/json", body.as_bytes()).expect_ok(name);
+    };
+    set("host", "1");
+    server.publish("own", "${nacre.value.host}");
+    let mut subscriber = Client::connect_lively(port).await;
+    subscriber.subscribe("orders").await;
+    let mut provider = listener(port, &["own"]).await;
+    provider.register("orders", "127.0.0.1").await;
+    ["host", "unused"].into_iter().for_each(|name| set(name, "2"));
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    provider.deregister("orders", "127.0.0.1").await;
+    wait_for_lines(&server, "kind=outage", "action", &["began"]);
+    let outage = entries(&server, "kind=outage").remove(0);
+    let values: Vec<_> = outage["suspects"].as_array().unwrap().iter().filter(|one| one["kind"] == "value").collect();
+    assert!(matches!(values[..], [one] if one["name"] == "host" && one["action"] == "updated"), "{outage}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_has_deregistered_may_be_any_listener() {
     let (server, port) = Server::with_grpc(&[], PROPERTIES);
     assert!(suspects(&server, [port; 2], true).await.contains(&"other".to_owned()));

@@ -21,8 +21,7 @@ impl Story {
     /// Lets a client at each of `nodes` register the address, in this order. A client's number is its place there.
     fn new(seed: u64, breach: Option<Breach>, nodes: &[usize]) -> Self {
         let mut world = World::with_nodes(3, Rng::with_seed(seed), breach, true);
-        for address in 0..ADDRESSES {
-            let place = &mut world.history.places[address];
+        for place in &mut world.history.places[..ADDRESSES] {
             place.tenures.push(Tenure { clients: Vec::new(), listens_ms: 0, farewell: None });
         }
         let mut story = Self { world, gaps: [false; 3] };

@@ -88,6 +88,9 @@ fn one_folder_serves_each_namespace_that_has_its_values() {
     let server = Server::start(&[]);
     let folder =
         folder_with(&server, "url: \"${nacre.value.host}/${nacre.value.region}\"\nports: [${nacre.value.port}]\n");
+    fs::write(format!("{folder}/G/b.yaml"), "a: ${nacre.value.port:80}").unwrap();
+    execute(nacre().args(["configs", "check", &folder])).is(1, &["line 1: write a reference as"]);
+    fs::remove_file(format!("{folder}/G/b.yaml")).unwrap();
     let read = |id: &str| server.configuration(&format!("a.yaml&tenant={id}")).text();
     execute(nacre().args(["configs", "check", &folder])).is(0, &[]);
     for id in ["dev", "prod"] {
