@@ -29,7 +29,9 @@ use crate::wait::wait_until;
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
 /// The folders and the levels of the data that no release has written.
-const UNRELEASED: [&str; 3] = ["level-3 3", "level-5 5", "level-6 6"];
+const UNRELEASED: [&str; 4] = ["level-3 3", "level-5 5", "level-6 6", "values 6"];
+/// The key of the secrets in all archives, with its line end.
+const SECRETS_KEY: &str = include_str!("../upgrade/secrets-key.txt");
 /// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 /// These fields of an answer depend on the time of the request.
@@ -123,7 +125,8 @@ impl Archive {
 
     fn properties(&self, max_downtime_ms: u64) -> String {
         let recorded = fs::read_to_string(self.path("application.properties")).expect("the recorded settings");
-        format!("{recorded}nacre.restore.max-downtime-ms={max_downtime_ms}\nnacre.journal.retention-days=36500\n")
+        let key = if self.level >= 6 { format!("nacre.secrets.key={SECRETS_KEY}") } else { String::new() };
+        format!("{recorded}{key}nacre.restore.max-downtime-ms={max_downtime_ms}\nnacre.journal.retention-days=36500\n")
     }
 
     fn copy_data(&self, number: usize, home: &Path) {

@@ -1,9 +1,9 @@
 """Makes the test data of the latest release with its real program: python3 -B tests/upgrade/make_data.py
 
-The script writes three archives to tests/upgrade/data/COMMIT/, which tests/it/upgrade.rs opens. For a format level
-N that no release has yet, `make_data.py --unreleased PROGRAM` writes them to tests/upgrade/data/level-N/. Such a folder
-is named in `UNRELEASED` in that test, and it stays when the level is released. The data of an earlier release never
-change, and the commit that added them has the script that made them.
+The script writes three archives to tests/upgrade/data/COMMIT/, which tests/it/upgrade.rs opens. For a format level N
+that no release has yet, `make_data.py --unreleased PROGRAM` writes them to tests/upgrade/data/level-N/, or with
+`--name` elsewhere. Such a folder is named in `UNRELEASED` in that test, and it stays when the level is released. The
+data of an earlier release never change, and the commit that added them has the script that made them.
 
     stopped.tar.gz   A single node was stopped with SIGTERM.
     killed.tar.gz    A single node was killed right after it had acknowledged writes.
@@ -64,7 +64,8 @@ nacre.configurations.quota-bytes=256KB
 """
 # A single node generates the key of its tokens, but members must share one.
 SHARED_KEY = base64.b64encode(b"This key only signs tokens in tests of upgrades.").decode()
-SECRETS_KEY = base64.b64encode(b"This key only seals secrets in tests of upgrades.").decode()
+# No archive has this key, as no data folder or backup has one.
+SECRETS_KEY = (Path(__file__).parent / "secrets-key.txt").read_text().strip()
 CLUSTER_PROPERTIES = f"""{PROPERTIES}\
 nacos.core.auth.default.token.secret.key={SHARED_KEY}
 nacos.core.auth.server.identity.key=upgrade-test
