@@ -238,6 +238,21 @@ impl Admitted {
         would_admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names())
     }
 
+    /// Like [`would_have`](Self::would_have) for the right to read a secret, but it doesn't check the login again. The
+    /// caller has to check the right to the configuration too, which does that.
+    #[inline]
+    pub(super) fn may_read_secret(&self, app: &App, namespace: &str, name: &str) -> bool {
+        let names = |_| Names::of_secret(namespace, name);
+        !app.auth.guards(self.area)
+            || match &self.who {
+                Who::User(login) => {
+                    Access::Secret(Action::Read).check(app.registry.settings(), &login.user, names).is_ok()
+                }
+                Who::Member | Who::Node(_) => true,
+                Who::Anybody => false,
+            }
+    }
+
     pub(super) fn credentials(&self) -> Credentials<'static> {
         if self.is_member() { Credentials::Member } else { self.login().cloned().into() }
     }

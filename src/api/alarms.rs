@@ -68,7 +68,7 @@ const TROUBLES: [(&str, u64, &str, Condition); 18] = [
     }),
     (troubles::UNFILLED, 0, "all configurations have their values again", troubles::unfilled),
     (troubles::KEY, 0, "the node has the keys of all secrets again", |app| {
-        Some(of_node(app, &troubles::lacking_key(app)?))
+        Some(of_node(app, &troubles::lacking_key(app.registry.configurations())?))
     }),
     (troubles::LOCKED_OUT, 0, "no listener lacks the permission for a secret", |app| {
         Some(of_node(app, &rights::trouble(app)?))

@@ -23,13 +23,14 @@ use std::time::Duration;
 use tokio::sync::RwLock;
 
 use super::App;
-use crate::error::{Error, Refusal, Result};
+use crate::error::{Refusal, Result};
 use crate::model::configuration::reference::{Flaw, Template};
-use crate::model::configuration::value::{self, KeyId, MAX_NAME_BYTES, SHARED, Sealed, ValueKey};
+use crate::model::configuration::value::{KeyId, SHARED, Sealed, ValueKey};
 use crate::model::configuration::{Key, Kind};
 use crate::registry::{Configurations, Filler, Used};
 use crate::wire::references::{self, Filling};
 use crate::wire::syntax;
+use crate::wire::values::check_name;
 use keys::Keys;
 
 /// How often a change is checked while other members keep changing what it depends on.
@@ -49,6 +50,9 @@ impl Shared {
     pub(super) fn new(keys: &[Vec<u8>], table: &Configurations) -> Self {
         let keys = Arc::new(Keys::new(keys));
         table.begin_filling(keys.clone());
+        if let Some(lack) = troubles::lacking_key(table) {
+            tracing::warn!("{lack}");
+        }
         Self { keys, turn: RwLock::default(), locked_out: rights::LockedOut::default() }
     }
 
@@ -85,12 +89,8 @@ fn namespace_of(text: &str) -> Result<&str> {
     Ok(if text == SHARED { SHARED } else { Key::namespace_of(text)? })
 }
 
-/// The error doesn't repeat the name, because somebody may have typed a password in its place.
 fn key_of(namespace: &str, name: &str) -> Result<ValueKey> {
-    if !value::is_name(name) {
-        let rule = format!("1 to {MAX_NAME_BYTES} letters from A to Z in either case, digits, `-`, `_` and `.`");
-        return Err(Error::Input(format!("the name of a value must have {rule}")));
-    }
+    check_name(name)?;
     Ok(ValueKey::new(namespace_of(namespace)?, name))
 }
 

@@ -174,9 +174,7 @@ impl Access {
             Access::Configuration(action) => {
                 (action, names(Target::Service).resource_in(":config/").ok_or(Refusal::Ambiguous)?.into())
             }
-            Access::Secret(action) => {
-                (action, names(Target::Service).resource_in(SECRETS).ok_or(Refusal::Ambiguous)?.into())
-            }
+            Access::Secret(action) => (action, names(Target::Service).secret().ok_or(Refusal::Ambiguous)?.into()),
         };
         let is_about_secret = matches!(self, Access::Secret(_));
         let letter = if action == Action::Read { 'r' } else { 'w' };
@@ -268,8 +266,9 @@ impl<'a> Names<'a> {
         Self { namespace: key.namespace(), service: [key.group(), GROUP_SEPARATOR, key.data_id()].concat().into() }
     }
 
-    pub(crate) fn of_secret(namespace: &'a str, name: &str) -> Self {
-        Self { namespace, service: ["*", GROUP_SEPARATOR, name].concat().into() }
+    /// Names a secret. Its name takes the place of the service, and it has no group.
+    pub(crate) fn of_secret(namespace: &'a str, name: &'a str) -> Self {
+        Self { namespace, service: name.into() }
     }
 
     /// Names all services of `group`.
@@ -282,6 +281,12 @@ impl<'a> Names<'a> {
     /// service. Also returns `None` if the text is too long.
     pub(crate) fn resource(&self) -> Option<String> {
         self.resource_in(":naming/")
+    }
+
+    /// Returns the resource of a secret. Applications need it for each read, so it is made in one step.
+    fn secret(&self) -> Option<String> {
+        let namespace = namespace_in_patterns(self.namespace);
+        if namespace.contains(':') { None } else { Some([namespace, ":*", SECRETS, &self.service].concat()) }
     }
 
     /// Returns the resource with `module` between the group and the name.

@@ -16,7 +16,7 @@ use crate::model::plural::counted;
 use crate::model::verdict::Verdict;
 use crate::model::{DEFAULT_NAMESPACE, encoding};
 use crate::wire::json;
-use crate::wire::values::{Listed, MASK, Resealed, Set, Setting, State};
+use crate::wire::values::{Listed, MASK, Resealed, Set, Setting, State, check_name};
 
 const PATH: &str = "/v1/cs/values";
 
@@ -95,6 +95,7 @@ pub(super) fn run(flags: &ValuesFlags) -> Result<Verdict> {
     let show = |answer: String, text: String| terminal::print(&if flags.json { answer } else { text });
     match &flags.command {
         ValuesCommand::Set { name, text, secret, force } => {
+            check_name(name)?;
             let text = text.clone().map_or_else(|| ask(name), Ok)?;
             let setting =
                 Setting { namespace_id: namespace.into(), name: name.clone(), text, secret: *secret, force: *force };

@@ -7,6 +7,7 @@ pub(crate) mod patterns;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +56,7 @@ pub(crate) struct Source {
     pub(crate) home: Option<String>,
     /// The values of a backup. Only `--preload` takes them.
     #[serde(skip)]
-    pub(crate) values: Vec<(ValueKey, std::sync::Arc<Value>)>,
+    pub(crate) values: Vec<(ValueKey, Arc<Value>)>,
 }
 
 /// Says where the lack of a text means that it should be removed.

@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::error::{Error, Result};
+use crate::model::configuration::value::{MAX_NAME_BYTES, is_name};
+
 /// This stands for a secret wherever people see a filled text.
 pub(crate) const MASK: &str = "******";
 /// The warnings that setting a secret can have.
@@ -9,6 +12,16 @@ pub(crate) const OPEN_TO_ALL: &str =
     "clients need no login at this node, so any client can read the configurations with this secret";
 pub(crate) const WAS_PLAIN: &str =
     "the earlier text was no secret, so backups and the data directory may still have it";
+
+/// The error doesn't repeat the name, because somebody may have typed a password in its place.
+pub(crate) fn check_name(name: &str) -> Result<()> {
+    if is_name(name) {
+        return Ok(());
+    }
+    Err(Error::Input(format!(
+        "the name of a value must have 1 to {MAX_NAME_BYTES} ASCII letters, digits, `-`, `_` and `.`"
+    )))
+}
 
 /// Asks for a new text of a value. It is a body of JSON, because parameters get into the logs of proxies.
 #[derive(Default, Serialize, Deserialize)]

@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::value::{Body, SHARED, ValueKey};
 use crate::model::configuration::{Configuration, Content, Key, Text, reference, variant};
 use crate::registry::{Known, Visible};
+use crate::wire::configuration::limits;
 use crate::wire::references::{self, Filling};
 use crate::wire::syntax;
 use crate::wire::values::{Listed, MASK, Reference, Review, State};
@@ -118,7 +119,7 @@ pub(crate) async fn review(app: &App, by: &Publisher, publication: Publication) 
     if reference::find(&text).next().is_none() {
         return Ok(Review { dropped, ..Review::default() });
     }
-    crate::wire::configuration::limits::check_text(&key, &text)?;
+    limits::check_text(&key, &text)?;
     let (registry, tried, kind) = (app.registry.clone(), key.clone(), table(app).kind_under(&key, kind, &details));
     let trial =
         configurations::work(app, by.peer, move || Trial::of(registry.configurations(), &tried, kind, &text)).await?;

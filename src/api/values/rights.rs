@@ -52,9 +52,7 @@ pub(in crate::api) fn may_know(app: &App, admitted: &Admitted, namespace: &str, 
 /// Returns a secret of a text that the caller may not read.
 #[inline]
 pub(in crate::api) fn forbidden<'v>(app: &App, admitted: &Admitted, key: &Key, text: &'v Visible) -> Option<&'v str> {
-    let may_read =
-        |name: &str| admitted.would_have(app, Access::Secret(Action::Read), || Names::of_secret(key.namespace(), name));
-    text.secrets().iter().map(|name| &**name).find(|name| !may_read(name))
+    text.secrets().iter().map(|name| &**name).find(|name| !admitted.may_read_secret(app, key.namespace(), name))
 }
 
 /// Fails unless the caller may read all secrets of a text.

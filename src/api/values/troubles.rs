@@ -1,9 +1,12 @@
 //! Finds the configurations that applications can't read, and the keys that this node lacks.
 
+use std::sync::Arc;
+
 use super::table;
 use crate::api::App;
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{KeyId, SHARED};
+use crate::registry::{Configurations, Filled};
 
 /// The names of the node alerts. Their texts name configurations and values of all namespaces.
 pub(in crate::api) const UNFILLED: &str = "missing-values";
@@ -20,7 +23,7 @@ pub(super) fn some_of(all: Vec<String>) -> Option<String> {
 
 /// Names the texts that can't be filled. Those that only lack a key are left to [`lacking_key`].
 pub(in crate::api) fn unfilled(app: &App) -> Option<String> {
-    let describe = |(key, filled): (_, std::sync::Arc<crate::registry::Filled>)| match &filled.outcome {
+    let describe = |(key, filled): (_, Arc<Filled>)| match &filled.outcome {
         Ok(_) | Err(Flaw::Locked(_) | Flaw::Incomplete) => None,
         Err(flaw) => Some(format!("{key} ({flaw})")),
     };
@@ -29,8 +32,8 @@ pub(in crate::api) fn unfilled(app: &App) -> Option<String> {
 }
 
 /// Names the secrets that this node can't decrypt.
-pub(in crate::api) fn lacking_key(app: &App) -> Option<String> {
-    let locked = table(app).secrets(|known| known.text.is_none());
+pub(in crate::api) fn lacking_key(table: &Configurations) -> Option<String> {
+    let locked = table.secrets(|known| known.text.is_none());
     let found = some_of(locked.iter().map(|(key, _)| key.to_string()).collect())?;
     Some(format!(
         "this node lacks the key of secrets, so applications can't read the configurations that use them: {found}; give \

@@ -188,6 +188,7 @@ fn bad_names_and_sizes_are_refused_and_filled_texts_count_against_the_quota() {
     run(&server, "values set a 1 --shared -n dev").refuses(2, "leave out");
     run(&server, "values set a 1 --shared --secret").refuses(2, "can't be secret");
     run(&server, "values set a 1 --secret").refuses(2, "openssl rand -base64 32");
+    run(&server, "values set a=1").refuses(2, "the name of a value must have");
     run(&server, "values set a").refuses(2, "standard input has no text");
     server
         .post(&format!("{VALUES}?namespaceId=dev"), "application/json", br#"{"name":"a","text":""}"#)

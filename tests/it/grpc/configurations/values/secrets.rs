@@ -46,6 +46,7 @@ fn a_restore_without_the_key_loses_nothing() {
         ["b: 1", ""]
     );
     wait_for_part(PATIENCE, "public/pw", || run(&server, "status").out);
+    server.wait_for_output("this node lacks the key of secrets");
     run(&server, "values list").is(0, &["secret, no key"]);
     assert_eq!(run(&server, "configs get G/a.yaml --filled").out, "password: \"******\"\n");
     restart_with_keys(&mut server, &[OLD_KEY]);
