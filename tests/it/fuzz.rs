@@ -368,7 +368,8 @@ fn random_malformed_requests_do_no_harm() {
         // Nacos answers some invalid requests with 500. Such an answer is only right if it contains a reason. Answers to HEAD
         // have no text, and below `/v3` the refusal of a method is in an envelope.
         let is_wrong_method = text.contains(r#""data":"Request method '"#);
-        let has_reason = text.contains("caused: ") || is_wrong_method || bytes.starts_with(b"HEAD ");
+        // HTTP allows empty lines before a request.
+        let has_reason = text.contains("caused: ") || is_wrong_method || bytes.trim_ascii_start().starts_with(b"HEAD ");
         let known = status.is_none_or(|status| matches!(status, 100..=499 | 501 | 505) || has_reason);
         assert!(known, "{}", shown());
         tally[usize::from(status.unwrap_or(0) / 100)] += 1;
