@@ -43,14 +43,14 @@ fn run(trio: &mut Trio, arguments: &[&str]) -> String {
 fn serve(child: &mut Child, folder: &Path, trio: &mut Trio) {
     let deadline = Instant::now() + LIMIT;
     while child.try_wait().expect("a child to ask").is_none() {
-        for number in 0..3 {
+        for (number, server) in trio.servers.iter_mut().enumerate() {
             let [stop, start] = ["stop", "start"].map(|what| folder.join(format!("{what}-{}", number + 1)));
             if stop.exists() {
-                trio.servers[number].kill9();
+                server.kill9();
                 fs::remove_file(stop).expect("a file");
             }
             if start.exists() {
-                trio.servers[number].spawn();
+                server.spawn();
                 fs::remove_file(start).expect("a file");
             }
         }

@@ -73,7 +73,7 @@ impl Data {
             Configuration { beta: Some("new"), ..Configuration::new("dev", "tried", "old") },
             Configuration { encrypted_key: "a-key", ..Configuration::new("dev", "cipher-by-client", "AAEC") },
         ];
-        let connection = |name| Some(name).filter(|_| version != Version::V1);
+        let connection = |name| if version == Version::V1 { None } else { Some(name) };
         let mut orders = Service::new("public", "orders", 0.0);
         orders.add("127.0.0.2", None, json!({"metadata": {"zone": "a"}}));
         orders.add("127.0.0.3", connection("1700_127.0.0.3_4001"), json!({"weight": 2.5, "metadata": {"zone": "b"}}));
