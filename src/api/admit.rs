@@ -238,8 +238,9 @@ impl Admitted {
         would_admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names())
     }
 
-    /// Like [`would_have`](Self::would_have) for the right to read a secret, but it doesn't check the login again. The
-    /// caller has to check the right to the configuration too, which does that.
+    /// Whether this client may read a secret. Unlike [`would_have`](Self::would_have), this doesn't check that the login
+    /// is still valid, which would cost each read 3 % more instructions. So only use it together with a check of the
+    /// right to the configuration, which does.
     #[inline]
     pub(super) fn may_read_secret(&self, app: &App, namespace: &str, name: &str) -> bool {
         let names = |_| Names::of_secret(namespace, name);

@@ -283,7 +283,7 @@ impl<'a> Names<'a> {
         self.resource_in(":naming/")
     }
 
-    /// Returns the resource of a secret. Applications need it for each read, so it is made in one step.
+    /// Returns the resource `NAMESPACE:*:secret/NAME`, or `None` if a `:` in the namespace would make it ambiguous.
     fn secret(&self) -> Option<String> {
         let namespace = namespace_in_patterns(self.namespace);
         if namespace.contains(':') { None } else { Some([namespace, ":*", SECRETS, &self.service].concat()) }

@@ -13,6 +13,8 @@ pub(crate) const OPEN_TO_ALL: &str =
 pub(crate) const WAS_PLAIN: &str =
     "the earlier text was no secret, so backups and the data directory may still have it";
 
+/// Fails unless a value may have this name.
+///
 /// The error doesn't repeat the name, because somebody may have typed a password in its place.
 pub(crate) fn check_name(name: &str) -> Result<()> {
     if is_name(name) {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::check::Trial;
 use super::rights::{self, Exposure, Readers};
-use super::troubles::some_of;
 use super::{is_tried_again, key_of, table};
 use crate::api::configurations::publish::{Checks, Promise, Publisher};
 use crate::api::configurations::{self, may, prune, require_access};
@@ -15,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, SHARED, Value, ValueKey};
 use crate::model::configuration::{ConfigurationChange, Key, Signature};
+use crate::model::plural::some_of;
 use crate::registry::{Configurations, Known, value_weight};
 use crate::wire::values::{OPEN_TO_ALL, Resealed, Set, Setting, WAS_PLAIN};
 
@@ -176,17 +176,11 @@ async fn try_to_remove(app: &App, by: &Publisher, key: &ValueKey) -> Result<bool
     let has_successor = !key.is_shared() && table(app).value(&ValueKey::new(SHARED, key.name())).is_some();
     let mut users: Vec<_> = table(app).users_of(key).iter().map(|(user, _)| shown(app, &by.admitted, user)).collect();
     users.dedup();
-    match some_of(users) {
-        Some(_) if has_successor && by.checks != Checks::All => {}
-        Some(users) => {
-            let remedy =
-                if has_successor { ", or use --force or force=true to give them the shared value" } else { "" };
-            return Err(Error::Input(format!(
-                "{} is in use by {users}; remove these references first{remedy}",
-                key.name()
-            )));
-        }
-        None => {}
+    let gives_way = has_successor && by.checks != Checks::All;
+    if !users.is_empty() && !gives_way {
+        let (name, users) = (key.name(), some_of(&users));
+        let remedy = if has_successor { ", or use --force or force=true to give them the shared value" } else { "" };
+        return Err(Error::Input(format!("{name} is in use by {users}; remove these references first{remedy}")));
     }
     replace(app, by, key, None, seen).await.map(|()| old.is_some())
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::table;
-use super::troubles::some_of;
+use super::troubles::first_sentences;
 use crate::api::configurations::listen::Listening;
 use crate::api::configurations::publish::{Checks, Publisher};
 use crate::api::configurations::{require_access, variants};
@@ -107,7 +107,7 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
         let found = if is_used && now_ms < *seen_ms + MEMORY_MS { lack(app, user, key, secret) } else { None };
         found.map(|found| lacks.push(found)).is_some()
     });
-    some_of(lacks)
+    first_sentences(lacks)
 }
 
 /// The listeners of a key that a change concerns.
@@ -180,7 +180,7 @@ pub(in crate::api) async fn refuse_lockouts(app: &App, by: &Publisher, exposures
     if by.checks != Checks::All {
         return Ok(());
     }
-    match some_of(lockouts(app, exposures).await) {
+    match first_sentences(lockouts(app, exposures).await) {
         Some(lacks) => {
             Err(Error::Input(format!("{lacks}; grant that first, or force the change with --force or force=true")))
         }

@@ -6,6 +6,7 @@ use super::table;
 use crate::api::App;
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{KeyId, SHARED};
+use crate::model::plural;
 use crate::registry::{Configurations, Filled};
 
 /// The names of the node alerts. Their texts name configurations and values of all namespaces.
@@ -15,8 +16,8 @@ pub(in crate::api) const LOCKED_OUT: &str = "secrets-permission";
 /// A message names at most this many causes.
 const MAX_NAMED: usize = 5;
 
-/// Joins the first few of some sentences. Returns `None` if there are none.
-pub(super) fn some_of(all: Vec<String>) -> Option<String> {
+/// Joins the first few of some sentences with semicolons, because they have commas. Returns `None` if there are none.
+pub(super) fn first_sentences(all: Vec<String>) -> Option<String> {
     let more = if all.len() > MAX_NAMED { format!("; and {} more", all.len() - MAX_NAMED) } else { String::new() };
     if all.is_empty() { None } else { Some(all.get(..MAX_NAMED).unwrap_or(&all).join("; ") + &more) }
 }
@@ -27,14 +28,17 @@ pub(in crate::api) fn unfilled(app: &App) -> Option<String> {
         Ok(_) | Err(Flaw::Locked(_) | Flaw::Incomplete) => None,
         Err(flaw) => Some(format!("{key} ({flaw})")),
     };
-    let found = some_of(table(app).filled_in(SHARED).into_iter().filter_map(describe).collect())?;
+    let found = first_sentences(table(app).filled_in(SHARED).into_iter().filter_map(describe).collect())?;
     Some(format!("applications can't read {found}"))
 }
 
 /// Names the secrets that this node can't decrypt.
 pub(in crate::api) fn lacking_key(table: &Configurations) -> Option<String> {
     let locked = table.secrets(|known| known.text.is_none());
-    let found = some_of(locked.iter().map(|(key, _)| key.to_string()).collect())?;
+    if locked.is_empty() {
+        return None;
+    }
+    let found = plural::some_of(&Vec::from_iter(locked.iter().map(|(key, _)| key)));
     Some(format!(
         "this node lacks the key of secrets, so applications can't read the configurations that use them: {found}; give \
          it the key in nacre.secrets.key-file or nacre.secrets.key, or set these secrets anew"

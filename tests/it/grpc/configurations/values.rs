@@ -114,7 +114,7 @@ fn one_folder_serves_each_namespace_that_has_its_values() {
     assert!(listed[2].starts_with("port plain 443") && listed[2].ends_with("prod/G/a.yaml"), "{listed:?}");
     assert!(listed[3].starts_with("port shared, overridden 81") && listed[3].ends_with('-'), "{listed:?}");
 
-    run(&server, "values remove region --shared").refuses(2, "in use by dev/G/a.yaml; prod/G/a.yaml");
+    run(&server, "values remove region --shared").refuses(2, "in use by dev/G/a.yaml, prod/G/a.yaml");
     run(&server, "values remove host -n prod --force").refuses(2, "in use by prod/G/a.yaml");
     run(&server, "values remove port -n prod").refuses(2, "--force");
     run(&server, "values remove port -n prod --force").is(0, &[]);
