@@ -44,6 +44,8 @@ USER 8848:8848
 VOLUME /var/lib/nacre
 # 8848 is for HTTP, and 9848 for clients of Nacos 2.x and 3.x, which use gRPC.
 EXPOSE 8848 9848
+# 5353 is for DNS, which is off unless NACOS_NAMING_DNS_ENABLED=true is set.
+EXPOSE 5353/udp 5353/tcp
 STOPSIGNAL SIGTERM
 # The container engine keeps the log, so the node writes no log files.
 ENV NACOS_HOME=/var/lib/nacre NACRE_LOG_FILES=false

@@ -63,6 +63,9 @@ class InContainers(unittest.TestCase):
         self.assertEqual(list(self.image.config["Volumes"]), ["/var/lib/nacre"])
         self.assertEqual((self.image.root / "var/lib/nacre").stat().st_uid, 8848)
 
+    def test_the_image_declares_the_ports_for_http_grpc_and_dns(self):
+        self.assertCountEqual(self.image.config["ExposedPorts"], ["8848/tcp", "9848/tcp", "5353/udp", "5353/tcp"])
+
     def test_the_image_only_starts_if_a_setting_says_who_may_call(self):
         service = single() | {"environment": {}}
         node = self.start(service)
