@@ -81,6 +81,15 @@ service:
   loadBalancerSourceRanges: []
   annotations: {}
 
+# Answers DNS queries for services, without a login, on port 53 of the Service NAME-dns. That Service is always of the type
+# ClusterIP, whatever service.type says. If applications need a login, the chart only renders with both lists.
+dns:
+  enabled: false
+  # The IDs of the namespaces of nacre that DNS serves, such as [public, dev]. Empty for public.
+  namespaces: []
+  # The networks that may ask, such as that of the pods: [10.244.0.0/16]. Empty for those that are served without a login.
+  allowNetworks: []
+
 # Leads to the console and the HTTP API, but not to gRPC. Switch authentication on first.
 ingress:
   enabled: false

@@ -12,7 +12,9 @@ from shell import ROOT, Failed, blocks, run
 
 MONITORING = "metrics.enabled=true,metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true"
 INGRESS = "ingress.enabled=true,ingress.hosts[0].host=*.example,ingress.hosts[0].paths[0].path=/nacos"
-ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{INGRESS},{MONITORING}"
+DNS_LISTS = "dns.namespaces={public,dev},dns.allowNetworks={10.244.0.0/16,fd00::/8}"
+DNS = f"dns.enabled=true,{DNS_LISTS}"
+ALL_KINDS = f"replicaCount=3,serviceAccount.create=true,{INGRESS},{MONITORING},{DNS}"
 NETWORKS = "auth.anonymousFrom={10.244.0.0/16,fd00::/8,127.0.0.6}"
 FROM_SECRET = "valueFrom.secretKeyRef.name=a"
 RELEASE_0_5_0 = "b7c709f"
@@ -117,6 +119,13 @@ class Chart(unittest.TestCase):
             ("persistence.existingClaim=a,persistence.storageClass=b", "Remove persistence.storageClass"),
             ("persistence.existingClaim=a,backups.existingClaim=a", "must be different claims"),
             ("persistence.existingClaim=a,persistence.enabled=false", "'enabled' not allowed"),
+            ("dns.port=53", "'port' not allowed"),
+            ("dns.namespaces={*}", "does not match"),
+            ("dns.namespaces[0]=" + "n" * 64, "does not match"),
+            ("dns.allowNetworks={pods}", "does not match"),
+            (f"{DNS},properties.nacos.naming.dns.port=53", "decides on nacos.naming.dns.port"),
+            (f"{DNS},properties.nacos.naming.dns.enabled=false", "decides on NACOS_NAMING_DNS_ENABLED"),
+            (f"{DNS},properties.nacre.dns.namespaces=test", "decides on NACRE_DNS_NAMESPACES"),
             ("image.digest=sha256:abc", "does not match"),
             ("image.digest=" + "a" * 64, "does not match"),
         ]:
@@ -329,6 +338,27 @@ class Access(unittest.TestCase):
         ]
         self.check(cases, "needs a server identity", "replicaCount=3")
 
+    def test_dns_with_authentication_needs_namespaces_and_networks(self):
+        secret = "auth.existingSecret=a"
+        networks = variable("NACRE_DNS_ALLOW_NETWORKS", FROM_SECRET)
+        cases = [
+            (secret, False),
+            (f"{secret},dns.namespaces={{public}}", False),
+            (f"{secret},dns.allowNetworks={{10.244.0.0/16}}", False),
+            (f"{secret},{NETWORKS},dns.namespaces={{public}}", False),
+            (f"{secret},{DNS_LISTS}", True),
+            (f"{secret},properties.nacre.dns.namespaces=public,{networks}", True),
+            (f"{secret},dns.enabled=false", True),
+            (f"{secret},auth.mode=people", True),
+            (f"{secret},auth.mode=none", True),
+            ("extraArgs={--auth}", False),
+            ("properties.nacos.core.auth.enabled=true", False),
+            ("properties.nacos.core.auth.enabled=true,auth.mode=external", True),
+            (NETWORKS, True),
+            ("auth.mode=none", True),
+        ]
+        self.check(cases, "(?s)DNS has no login.*dns.namespaces.*dns.allowNetworks", "dns.enabled=true")
+
     def test_the_networks_are_a_variable_which_an_old_pod_ignores(self):
         (container,) = pod_of(parse(render("--set", NETWORKS)))["containers"]
         expected = {"name": "NACRE_AUTH_ANONYMOUS_FROM", "value": "10.244.0.0/16,fd00::/8,127.0.0.6"}
@@ -346,6 +376,42 @@ class Access(unittest.TestCase):
         ]:
             text = parse(render("--set", values))["ConfigMap/nacre"]["data"]["application.properties"]
             self.assertEqual(text.split(), lines, values)
+
+
+class Dns(unittest.TestCase):
+    def test_the_lists_change_nothing_while_dns_is_off(self):
+        manifest = render("--set", DNS_LISTS)
+        self.assertEqual(manifest, render())
+        self.assertNotIn("5353", manifest)
+
+    def test_the_node_gets_the_values_that_are_set(self):
+        enabled = {"NACOS_NAMING_DNS_ENABLED": "true"}
+        lists = {"NACRE_DNS_NAMESPACES": "public,dev", "NACRE_DNS_ALLOW_NETWORKS": "10.244.0.0/16,fd00::/8"}
+        for values, expected in [("dns.enabled=true", enabled), (DNS, enabled | lists)]:
+            (container,) = pod_of(parse(render("--set", f"backups.enabled=false,{values}")))["containers"]
+            self.assertEqual({entry["name"]: entry["value"] for entry in container["env"]}, expected)
+
+    def test_port_53_leads_to_the_pods_over_udp_and_tcp(self):
+        objects = parse(render("--set", DNS))
+        service = objects["Service/nacre-dns"]["spec"]
+        self.assertEqual(service["selector"], objects["StatefulSet/nacre"]["spec"]["selector"]["matchLabels"])
+        ports = [(port["port"], port["targetPort"], port["protocol"]) for port in service["ports"]]
+        self.assertEqual(ports, [(53, 5353, "UDP"), (53, 5353, "TCP")])
+        (container,) = pod_of(objects)["containers"]
+        protocols = [port["protocol"] for port in container["ports"] if port["containerPort"] == 5353]
+        self.assertEqual(protocols, ["UDP", "TCP"])
+
+    def test_dns_stays_inside_the_cluster(self):
+        for kind in ("NodePort", "LoadBalancer"):
+            outside = f"service.type={kind},service.annotations.a=b"
+            objects = parse(render("--set", f"{outside},{DNS}"))
+            self.assertEqual(objects["Service/nacre"], parse(render("--set", outside))["Service/nacre"])
+            self.assertEqual(objects["Service/nacre-dns"]["spec"]["type"], "ClusterIP")
+            self.assertNotIn("annotations", objects["Service/nacre-dns"]["metadata"])
+
+    def test_the_notes_say_how_to_get_the_address(self):
+        notes = run("helm", "install", "shop", "conf/chart", "--dry-run=client", "--set", f"{NETWORKS},{DNS}")
+        self.assertIn("get service shop-nacre-dns --output 'jsonpath={.spec.clusterIP}'", notes)
 
 
 class Upgrade(unittest.TestCase):
@@ -381,6 +447,8 @@ class Upgrade(unittest.TestCase):
             "serviceAccount.create=true",
             INGRESS,
             "openshift.enabled=true",
+            "dns.enabled=true",
+            DNS,
             NETWORKS,
         ]:
             reused = run("helm", "template", "nacre", self.reusing, "--set=auth.mode=external", "--set", values)

@@ -49,6 +49,7 @@
 {{- $owned := list "server.port" "nacos.server.main.port" "nacos.member.list" "nacos.standalone" }}
 {{- /* The Services need the number of the gRPC port, but nothing needs that port to be open. */}}
 {{- if ne (get $given "nacregrpcport" | lower) "off" }}{{ $owned = append $owned "nacre.grpc.port" }}{{ end }}
+{{- if (.Values.dns).enabled }}{{ $owned = append $owned "nacos.naming.dns.port" }}{{ end }}
 {{- range include "nacre.variables" . | fromYamlArray }}{{ $owned = append $owned .name }}{{ end }}
 {{- range $owned }}
   {{- if hasKey $given (include "nacre.canonical" .) }}
@@ -68,7 +69,7 @@
 {{- end }}
 {{- end }}
 
-{{/* Refuses values with which the pods would not start, because of who may call. */}}
+{{/* Refuses values with which the pods would not start or DNS would answer nobody, because of who may call. */}}
 {{- define "nacre.checkAccess" -}}
 {{- $access := include "nacre.access" . | fromJson }}
 {{- $secrets := printf "the Secret %[1]s or %[1]s-members" (include "nacre.name" .) }}
@@ -83,6 +84,13 @@
 {{- end }}
 {{- if and (include "nacre.isCluster" .) $access.hasLogins (not $access.hasIdentity) (not $isExternal) }}
   {{- fail (printf "A cluster with authentication needs a server identity. Use auth.existingSecret, or set nacos.core.auth.server.identity.key and .value. If they are in %s, set auth.mode=external." $secrets) }}
+{{- end }}
+{{- $hasDnsLists := and $access.hasDnsNamespaces $access.hasDnsNetworks }}
+{{- if and (.Values.dns).enabled $access.guardsClients (not $hasDnsLists) (not $isExternal) }}
+  {{- fail (join "\n  " (list
+    "DNS has no login, so with authentication it answers nobody by default. Set both of these, or dns.enabled=false:"
+    "dns.namespaces={public}            the namespaces of nacre whose instances DNS may reveal"
+    "dns.allowNetworks={10.244.0.0/16}  the networks that may ask; name that of your pods")) }}
 {{- end }}
 {{- end }}
 

@@ -121,6 +121,8 @@ What the values say about who may call, as a JSON object of booleans. It follows
 {{- $_ := set $access "hasLogins" (or (regexMatch $true $enabled) (regexMatch $true $console) (regexMatch $true $admin)) }}
 {{- $_ := set $access "hasIdentity" (not (empty (or $secret (and $key $value)))) }}
 {{- $_ := set $access "guardsClients" (ternary (regexMatch $true $enabled) (eq .Values.auth.mode "all") (empty $secret)) }}
+{{- $_ := set $access "hasDnsNamespaces" (not (empty (or (.Values.dns).namespaces $given.nacrednsnamespaces))) }}
+{{- $_ := set $access "hasDnsNetworks" (not (empty (or (.Values.dns).allowNetworks $given.nacrednsallownetworks))) }}
 {{- toJson $access }}
 {{- end }}
 
@@ -130,7 +132,7 @@ What the values say about who may call, as a JSON object of booleans. It follows
 {{- with dig "serverservletcontextpath" (dig "nacosservercontextpath" "/nacos" $given) $given | trimAll "/ " }}/{{ . }}{{ end }}
 {{- end }}
 
-{{/* The environment variables by which the chart switches on backups and metrics, and says who may call. */}}
+{{/* The environment variables by which the chart switches on backups, metrics and DNS, and says who may call. */}}
 {{- define "nacre.variables" -}}
 {{- if .Values.backups.enabled }}
 - name: NACRE_BACKUP_DIR
@@ -139,6 +141,18 @@ What the values say about who may call, as a JSON object of booleans. It follows
 {{- if .Values.metrics.enabled }}
 - name: NACRE_METRICS_BIND
   value: "*:8847"
+{{- end }}
+{{- if (.Values.dns).enabled }}
+- name: NACOS_NAMING_DNS_ENABLED
+  value: "true"
+{{- with .Values.dns.namespaces }}
+- name: NACRE_DNS_NAMESPACES
+  value: {{ join "," . | quote }}
+{{- end }}
+{{- with .Values.dns.allowNetworks }}
+- name: NACRE_DNS_ALLOW_NETWORKS
+  value: {{ join "," . | quote }}
+{{- end }}
 {{- end }}
 {{- /* This is no line of the file, because a pod of 0.7.0 that restarts during an upgrade would refuse that. */}}
 {{- with .Values.auth.anonymousFrom }}

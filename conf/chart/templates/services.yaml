@@ -61,3 +61,30 @@ spec:
       targetPort: metrics
       appProtocol: http
     {{- end }}
+{{- if (.Values.dns).enabled }}
+---
+# The address to which the cluster's DNS server forwards queries. DNS has no login, so it has a Service of its own, which
+# stays inside the cluster when the one for applications becomes a NodePort or a LoadBalancer.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-dns
+  labels:
+    {{- include "nacre.labels" . | nindent 4 }}
+    app.kubernetes.io/component: dns
+spec:
+  type: ClusterIP
+  selector:
+    {{ include "nacre.label" . }}
+  # The targets are numbers, because an upgrade without server-side apply only adds the first of the pod's two ports 5353.
+  ports:
+    - name: dns-udp
+      port: 53
+      targetPort: 5353
+      protocol: UDP
+    - name: dns-tcp
+      port: 53
+      targetPort: 5353
+      protocol: TCP
+      appProtocol: tcp
+{{- end }}

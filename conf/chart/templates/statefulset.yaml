@@ -88,6 +88,14 @@ spec:
             - name: metrics
               containerPort: 8847
             {{- end }}
+            {{- if (.Values.dns).enabled }}
+            - name: dns-udp
+              containerPort: 5353
+              protocol: UDP
+            - name: dns-tcp
+              containerPort: 5353
+              protocol: TCP
+            {{- end }}
           {{- if .Values.maintenance }}
           command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
           {{- else }}
