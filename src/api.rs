@@ -1,13 +1,14 @@
 //! Decides about every request and carries it out, whichever protocol has brought it.
 //!
 //! ```text
-//!  http or grpc: decode -> admit (does the node serve? who? allowed?) -> use case -> http or grpc: encode
+//!  transport: decode -> admit (does the node serve? who? allowed?) -> use case -> transport: encode
 //! ```
 //!
 //! A *use case* is one thing that a caller can ask for, such as a registration. Each is one function in `instances`,
 //! `services`, `maintenances`, `subscriptions`, `watches`, `configurations`, `values`, `namespaces`, `accounts`,
-//! `members` or `journal`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks, makes a command,
-//! carries it out with the private function `change`, and returns plain values. So no transport ever has a command.
+//! `members`, `journal` or `dns`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks,
+//! makes a command, carries it out with the private function `change`, and returns plain values. So no transport ever has
+//! a command.
 //! Conditions on the state, such as "only if the service is empty", are part of the command.
 //!
 //! Every change passes the list in `checks`. On a member, `forwarding` decides which node handles a request, and
@@ -16,7 +17,7 @@
 //! `answered` counts and logs every request after its answer. `incidents` and `misses` have the requests about
 //! alarms. `kit` has the use cases of the test that has started a node.
 //!
-//! This module imports neither `http` nor `grpc`.
+//! This module imports none of the transports, which are `http`, `grpc` and `dns`.
 
 pub(crate) mod accounts;
 pub(crate) mod admit;
@@ -30,6 +31,7 @@ mod checks;
 pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
+pub(crate) mod dns;
 pub(crate) mod fitness;
 pub(crate) mod former;
 pub(crate) mod forwarding;

@@ -200,7 +200,7 @@ pub fn run() -> ExitCode {
 /// Returns the definition of all commands and flags.
 fn program() -> clap::Command {
     // With so many commands, the first screen has no line for these flags. `nacre serve -h` shows them.
-    let is_left_out = |flag: &clap::Arg| matches!(flag.get_long(), Some("check-config" | "data-dir"));
+    let is_left_out = |flag: &clap::Arg| matches!(flag.get_long(), Some("check-config" | "data-dir" | "dns"));
     usage::shorten(Cli::command()).mut_args(|flag| if is_left_out(&flag) { flag.hide_short_help(true) } else { flag })
 }
 

@@ -81,7 +81,7 @@
 ///
 /// ## Flow of the data
 /// ```text
-///  request:    client -> net -> http or grpc (decode) -> api::admit -> use case in api -> http or grpc (encode)
+///  request:    client -> net -> http, grpc or dns (decode) -> api::admit -> use case in api -> the same (encode)
 ///  read:       api -> registry -> answer
 ///  write:      api, health checks, cluster -> commit -> store (append, sync) -> registry (apply) -> answer
 ///                                                                                  |
@@ -167,6 +167,7 @@
 /// | [`api`] | admits each request, and has one function for each use case; it knows no transport |
 /// | [`http`] | translates the HTTP APIs of Nacos to the use cases |
 /// | [`grpc`] | translates the gRPC API of Nacos 2.x and 3.x to the use cases |
+/// | [`dns`] | translates queries by DNS to the use case that finds a service by its name |
 /// | [`console`] | the web pages |
 /// | [`settings`] | reads flags, environment variables and the files in `conf/` |
 /// | [`telemetry`] | logs and metrics |
@@ -217,6 +218,7 @@ mod cluster;
 mod commit;
 mod consensus;
 mod console;
+mod dns;
 mod error;
 mod grpc;
 pub mod guide;

@@ -16,6 +16,7 @@ pub(crate) mod client;
 pub(crate) mod clock;
 pub(crate) mod command;
 pub(crate) mod configuration;
+pub(crate) mod dns;
 mod durability;
 pub(crate) mod encoding;
 pub(crate) mod fact;

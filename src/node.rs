@@ -21,6 +21,7 @@ mod address_server;
 mod backups;
 mod cluster;
 mod consensus;
+mod dns;
 mod downtime;
 mod figures;
 mod files;

@@ -18,6 +18,7 @@ pub(crate) mod auth;
 mod backup;
 mod cluster;
 mod diff;
+pub(crate) mod dns;
 pub(crate) mod flags;
 #[cfg(test)]
 pub(crate) mod generated;
@@ -58,6 +59,7 @@ pub(crate) use auth::{AuthSettings, Secret};
 use backup::BackupSettings;
 pub(crate) use cluster::{AddressServer, ClusterSettings, Lookup, MEMBERS_KEY, NamedBy, WAYS_OUT};
 pub(crate) use diff::{Diff, diff};
+use dns::DnsSettings;
 pub use flags::Flags;
 use groups::{ApiSettings, CheckSettings, ProxySettings, ServerProperties, WaitSettings};
 pub(crate) use groups::{
@@ -158,6 +160,7 @@ pub struct Config {
     pub(crate) naming: NamingSettings,
     /// Which pages with metrics the node serves, and on which ports.
     pub(crate) metrics: MetricsSettings,
+    pub(crate) dns: DnsSettings,
     /// What is logged, and where.
     pub log: LogSettings,
     /// Every property with its value and the place where it was set.
@@ -187,7 +190,10 @@ impl Config {
         options: &[(String, String)],
         environment: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Self> {
-        let mut sources = Sources::new(flags, options, environment);
+        Self::read(flags, Sources::new(flags, options, environment))
+    }
+
+    fn read(flags: &Flags, mut sources: Sources) -> Result<Self> {
         let home = home(flags, &mut sources)?;
         add_properties_file(&mut sources, &home)?;
         let server = ServerProperties::read(&mut sources)?;
@@ -255,6 +261,7 @@ impl Config {
             push_allow_client_ip: server.push_allow_client_ip,
             raft: RaftSettings::read(&mut sources)?,
             commit: CommitLimits::read(&mut sources)?,
+            dns: DnsSettings::read(&mut sources)?,
             metrics,
             home,
             settings: sources.settings,

@@ -21,6 +21,7 @@ pub(crate) mod clients;
 pub(crate) mod configuration;
 pub(crate) mod datum;
 pub(crate) mod distro;
+pub(crate) mod dns;
 pub(crate) mod dump;
 pub(crate) mod filter;
 pub(crate) mod grpc;

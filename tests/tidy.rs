@@ -88,6 +88,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("http", &["api", "auth", "outside", "net", "wire", "settings", "telemetry", "registry", "push", "cluster"]),
     ("grpc", &["api", "auth", "net", "wire", "telemetry", "push"]),
+    ("dns", &["api", "net", "wire"]),
     ("console", &["http", "api", "auth", "wire", "settings", "telemetry"]),
     (
         "node",
@@ -112,6 +113,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "console",
             "http",
             "grpc",
+            "dns",
         ],
     ),
     ("client", &["outbound"]),
@@ -200,6 +202,8 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("tonic", &["grpc", "measure::loadgen::client"]),
     ("h2", &["measure::loadgen::client"]),
     ("prost", &["grpc"]),
+    ("hickory_proto", &["dns", "wire::dns"]),
+    ("quinn_udp", &["dns::udp"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal", "settings::outside"]),
     ("similar", &["api::configurations::diff"]),
@@ -231,7 +235,7 @@ const STATUS_CHOOSERS: &[&str] =
 const STATUS_READERS: &[&str] = &["measure::loadgen", "cluster::peer", "health"];
 
 /// The modules that translate requests. They reach the state of the node only through `api`.
-const TRANSPORTS: &[&str] = &["http", "grpc", "console"];
+const TRANSPORTS: &[&str] = &["http", "grpc", "dns", "console"];
 const BEHIND_API: &[&str] = &["registry", "commit", "cluster", "consensus"];
 /// The routes between members.
 const MAY_PASS_API: &[&str] = &[

@@ -5,6 +5,7 @@
 //! machine may call at all.
 
 pub(crate) mod callers;
+pub(crate) mod queries;
 
 use std::borrow::Cow;
 use std::net::IpAddr;

@@ -12,6 +12,7 @@ use super::admit::callers::Callers;
 use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
+use super::dns;
 use super::fitness::Unfit;
 use super::former::Former;
 use super::kit::recovery::Roll;
@@ -99,6 +100,7 @@ pub(crate) struct App {
     /// Checks logins and rights.
     pub(crate) auth: Auth,
     pub(crate) callers: Callers,
+    pub(crate) dns: dns::Shared,
     /// The patterns of this machine's host names, in lower case.
     pub(crate) own_names: Vec<String>,
     /// Counts the answered requests by route and status, for the metrics.
@@ -202,6 +204,7 @@ impl App {
             logouts: logouts::File::restore(config, &parts.auth),
             auth: parts.auth,
             callers: Callers::new(config),
+            dns: dns::Shared::new(&config.dns),
             own_names,
             traffic: parts.traffic,
             actuator: Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect: parts.collect },

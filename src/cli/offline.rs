@@ -16,6 +16,9 @@ use crate::settings::span::span;
 use crate::wire::inventory::Name;
 use crate::wire::maintenance::{Site, Spread};
 
+/// A cache that counts whole seconds, like that of nginx, keeps an answer this much longer than its TTL.
+const DNS_MARGIN: Duration = Duration::from_secs(1);
+
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
 This begins a maintenance for each service that has an instance at the address. The instances stay
@@ -42,7 +45,7 @@ pub(super) struct OfflineFlags {
     /// Set Nacos' enabled=false, which ends with the process, instead of beginning a maintenance
     #[arg(long)]
     until_restart: bool,
-    /// Return when all subscribers have a list without the address, and --settle has passed
+    /// Return when all subscribers have a list without the address, and the TTL of DNS and --settle have passed
     #[arg(long)]
     wait: bool,
     /// How long the callers' own caches may keep the address after that
@@ -178,13 +181,16 @@ fn wait(client: &SiteClient<'_>, flags: &OfflineFlags, services: &[Name]) -> Spr
         0 => "there are no subscribers".to_owned(),
         count => format!("the new list has reached {}, and nobody lacks it", counted(count, "subscriber")),
     };
-    if flags.settle.is_zero() {
+    let of_dns = spread.dns_ttl_s.map_or(Duration::ZERO, |ttl_s| Duration::from_secs(ttl_s.into()) + DNS_MARGIN);
+    let caches = [(of_dns, "DNS answers to expire"), (flags.settle, "the callers' own caches (--settle)")];
+    let waits = caches.iter().filter(|(time, _)| !time.is_zero());
+    let waits: Vec<String> = waits.map(|(time, what)| format!("{} s more for {what}", time.as_secs_f64())).collect();
+    if waits.is_empty() {
         terminal::remark(&informed);
         return spread;
     }
-    let seconds = flags.settle.as_secs_f64();
-    terminal::remark(&format!("{informed}; waiting {seconds} s more for the callers' own caches (--settle)"));
-    Spread { behind: settle(client, flags.settle, services), ..spread }
+    terminal::remark(&format!("{informed}; waiting {}", waits.join(", and ")));
+    Spread { behind: settle(client, of_dns + flags.settle, services), ..spread }
 }
 
 /// Lets `time` pass, unless the address is offered again meanwhile. A node that is down can offer nothing.

@@ -14,9 +14,11 @@ use maud::{Markup, html};
 use super::journal::{incidents, timeline};
 use super::tabs::{Tab, tabs};
 use super::view::View;
+use super::widgets::copy_button;
 use super::words::fill;
 use super::{Content, Status, maintenances};
 use crate::api;
+use crate::api::dns::Naming;
 use crate::api::services::Service;
 use crate::api::survey::Question;
 use crate::auth::access::READ_NAMESPACE;
@@ -77,7 +79,7 @@ pub(super) fn draw(view: &View) -> Content {
     let (draw_tab, links) = tabs(view, &first, &others);
     let main = html! {
         div.head {
-            div { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } }
+            div { (breadcrumbs(view, key.group())) h1.long { (key.plain_name()) } (dns_name(view, &service)) }
             @if view.may_write() { (settings::deletion(view, &service)) }
         }
         (incidents::of_service(view, key))
@@ -91,6 +93,18 @@ pub(super) fn draw(view: &View) -> Content {
 
 fn breadcrumbs(view: &View, group: &str) -> Markup {
     html! { p.crumbs { a href=(view.href("services", &[])) { (view.words.services) } @if !group.is_empty() { " / " (group) } } }
+}
+
+fn dns_name(view: &View, service: &Arc<Service>) -> Markup {
+    let words = view.words;
+    match api::dns::name_of(&view.app, service) {
+        Naming::Off => html! {},
+        Naming::Unserved => html! { p #dns { (words.dns_namespace) } },
+        Naming::Nameless => html! { p #dns { (words.no_dns_name) } },
+        Naming::Named(name) => {
+            html! { p.long #dns { (words.dns_name) " " code { (name) } " " (copy_button(words, &name)) } }
+        }
+    }
 }
 
 /// Draws a notice if too few instances of the service are healthy. Clients then also get the unhealthy instances, so

@@ -384,6 +384,9 @@ words! {
     mysql_user: "User (MySQL)" / "用户（MySQL）";
     mysql_password: "Password (MySQL)" / "密码（MySQL）";
     mysql_command: "Command (MySQL)" / "命令（MySQL）";
+    dns_name: "DNS name:" / "DNS 域名：";
+    no_dns_name: "DNS has no name for this service." / "该服务没有 DNS 域名。";
+    dns_namespace: "DNS doesn't serve this namespace (nacre.dns.namespaces)." / "DNS 未开放该命名空间（nacre.dns.namespaces）。";
     client_code: "Code for clients" / "示例代码";
 
     // Login

@@ -32,6 +32,23 @@ pub(crate) fn is_within(networks: &[IpNet], ip: IpAddr) -> bool {
     networks.iter().any(|network| network.contains(&ip.to_canonical()))
 }
 
+/// Whether a label of a host name may contain this byte.
+pub(crate) fn is_of_label(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_'
+}
+
+/// Whether `text` can stand between two dots of a name in DNS.
+pub(crate) fn is_label(text: &str) -> bool {
+    (1..=63).contains(&text.len()) && text.bytes().all(is_of_label)
+}
+
+/// Whether `host` is a host name, with or without a final dot. A text of only digits and dots is none.
+pub(crate) fn is_host_name(host: &str) -> bool {
+    let is_plain = |label: &str| is_label(label) && !label.starts_with('-') && !label.ends_with('-');
+    let name = host.strip_suffix('.').unwrap_or(host);
+    name.len() <= 253 && name.contains(|c: char| !c.is_ascii_digit() && c != '.') && name.split('.').all(is_plain)
+}
+
 /// Whether `host` is a link-local address with a zone. Nobody can connect to such an address without its zone.
 pub(crate) fn needs_zone(host: &str) -> bool {
     host.contains('%') && matches!(ip_of(host), Some(IpAddr::V6(ip)) if ip.is_unicast_link_local())

@@ -16,6 +16,8 @@ pub(super) struct Files {
     pub(super) connections: usize,
     /// The health checks that run at the same time.
     pub(super) checks: usize,
+    /// The connections to the port for DNS.
+    pub(super) dns: usize,
 }
 
 impl Files {
@@ -42,7 +44,11 @@ impl Files {
 
     fn divide(allowed: usize) -> Self {
         let reserve = (allowed / 4).clamp(LEAST_RESERVE, RESERVE).min(allowed / 4 * 3);
-        Self { connections: (allowed - reserve).max(1), checks: (reserve / 4).clamp(1, IN_FLIGHT) }
+        Self {
+            connections: (allowed - reserve).max(1),
+            checks: (reserve / 4).clamp(1, IN_FLIGHT),
+            dns: (reserve / 4).max(1),
+        }
     }
 }
 
@@ -53,7 +59,7 @@ mod tests {
     #[test]
     fn connections_leave_files_for_everything_else() {
         for (allowed, connections, checks) in [(64, 16, 12), (256, 128, 32), (1_024, 768, 64), (18_432, 16_384, 512)] {
-            assert_eq!(Files::divide(allowed), Files { connections, checks });
+            assert_eq!(Files::divide(allowed), Files { connections, checks, dns: checks });
         }
     }
 }

@@ -11,9 +11,10 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
 
+use super::dns::DnsSockets;
 use super::files::Files;
 use crate::api::App;
 use crate::error::{Error, Result};
@@ -51,6 +52,7 @@ pub(super) struct Sockets {
     pub(super) grpc: Option<Socket>,
     /// For metrics. `None` if they are only served on the port for clients.
     pub(super) metrics: Option<Socket>,
+    pub(super) dns: Option<DnsSockets>,
     pub(super) files: Files,
 }
 
@@ -59,7 +61,8 @@ impl Sockets {
         let (http, grpc) = bind_pair(config)?;
         let metrics = config.metrics.bind.map(|(address, port)| bind(address, port)).transpose()?;
         let files = Files::obtain(config, 1 + usize::from(config.grpc_port != GrpcPort::Off));
-        Ok(Self { http, grpc, metrics, files })
+        let dns = if config.dns.is_enabled { Some(DnsSockets::bind(config, files.dns)?) } else { None };
+        Ok(Self { http, grpc, metrics, dns, files })
     }
 }
 
@@ -105,22 +108,41 @@ pub(super) fn until_released<T>(what: &str, attempt: impl Fn() -> T, is_taken: i
 /// # Errors
 /// [`Error::Setup`] when another process keeps using the port or this machine doesn't have the address.
 pub(super) fn bind(address: Option<IpAddr>, port: u16) -> Result<Socket> {
+    bind_as(address, port, if port == 0 { Choice::Free } else { Choice::Given })
+}
+
+/// Binds one port for TCP and for UDP, and returns the sockets in this order.
+pub(super) fn bind_with_udp(address: Option<IpAddr>, wanted: u16) -> Result<(Socket, Socket)> {
+    if wanted != 0 {
+        return Ok((bind(address, wanted)?, bind_as(address, wanted, Choice::Udp)?));
+    }
+    for _ in 0..MAX_ATTEMPTS {
+        let tcp = bind(address, 0)?;
+        if let Some(udp) = port(&tcp).and_then(|port| try_bind(address, port, Choice::Udp).ok()) {
+            return Ok((tcp, udp));
+        }
+    }
+    Err(Error::Setup("no port was found that is free for TCP and UDP".into()))
+}
+
+fn bind_as(address: Option<IpAddr>, port: u16, choice: Choice) -> Result<Socket> {
     let place = address.map_or_else(|| format!("port {port}"), |address| SocketAddr::new(address, port).to_string());
     let is_taken = |tried: &io::Result<_>| tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
-    let choice = if port == 0 { Choice::Free } else { Choice::Given };
     until_released(&place, || try_bind(address, port, choice), is_taken).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => Error::Setup(format!("{place} is in use by another process")),
         _ => Error::Setup(format!("can't listen on {place}: {error}")),
     })
 }
 
-/// Says who has chosen a port.
+/// Says how a port is bound, which for TCP depends on who has chosen it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Choice {
     /// The settings name it. Connections of an earlier process may still be closing there.
     Given,
     /// The node has picked it, so no other socket may have it. That includes one of a node that doesn't listen yet.
     Free,
+    /// The port is one for UDP. It is never shared, because the other socket would get some of the datagrams.
+    Udp,
 }
 
 fn try_bind(address: Option<IpAddr>, port: u16, choice: Choice) -> io::Result<Socket> {
@@ -174,7 +196,8 @@ fn usual_grpc_port(port: u16) -> Result<u16> {
 }
 
 fn bind_to(address: SocketAddr, choice: Choice) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    let kind = if choice == Choice::Udp { Type::DGRAM } else { Type::STREAM };
+    let socket = Socket::new(Domain::for_address(address), kind, None)?;
     if address.is_ipv6() && address.ip().is_unspecified() {
         socket.set_only_v6(false)?;
     }
@@ -184,7 +207,9 @@ fn bind_to(address: SocketAddr, choice: Choice) -> io::Result<Socket> {
         share_with_closing(&socket)?;
     }
     socket.bind(&address.into())?;
-    share_with_closing(&socket)?;
+    if choice != Choice::Udp {
+        share_with_closing(&socket)?;
+    }
     Ok(socket)
 }
 

@@ -7,6 +7,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
+use super::dns::DnsServer;
 use crate::backup;
 use crate::cluster::driver::Driver;
 use crate::commit::{self, Commit};
@@ -27,6 +28,7 @@ pub(crate) struct Parts {
     pub(super) driver: Option<Driver>,
     pub(super) sender: Option<Sender>,
     pub(super) backups: Option<backup::Running>,
+    pub(super) dns: Option<DnsServer>,
     /// The task that accepts clients. It ends after the sender is dropped.
     pub(super) ports: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
@@ -45,6 +47,7 @@ impl Parts {
             driver: None,
             sender: None,
             backups: None,
+            dns: None,
             ports: None,
         })
     }
@@ -66,6 +69,9 @@ impl Parts {
     /// `patience`. The error says that the last changes could not be stored.
     pub(crate) fn stop(mut self, patience: Duration) -> Result<()> {
         self.close_ports();
+        if let Some(dns) = self.dns {
+            dns.stop();
+        }
         drop(self.backups);
         if let Some(driver) = self.driver {
             driver.stop();

@@ -149,6 +149,7 @@ impl Reload {
         accounts::apply(&new, auth, &self.app)?;
         *self.app.outsiders.servers.write() = servers;
         accounts::warn_if_unused(&self.app);
+        crate::api::dns::follow(&self.app, &new);
         self.app.live.set_hosts(new.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;

@@ -10,6 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
+use super::dns::{DnsServer, DnsSockets};
 use super::grpc::{self, GrpcServer};
 use super::lookup::{self, MemberLookup};
 use super::reload::{Reload, Reloader};
@@ -44,6 +45,7 @@ pub(crate) struct Opened {
     pub(super) http: TcpListener,
     pub(super) grpc: Option<TcpListener>,
     pub(super) metrics: Option<TcpListener>,
+    pub(super) dns: Option<DnsSockets>,
     /// Requests of operators to change the source of the member list.
     pub(super) switches: mpsc::Receiver<SwitchLookup>,
     pub(super) failure: BoxFuture<'static, Error>,
@@ -56,7 +58,7 @@ pub(crate) struct Serving {
     pub(crate) reloader: Reloader,
     /// Returns how long a stop would now wait for the requests in progress.
     pub(crate) drain: Box<dyn Fn() -> Duration>,
-    /// Ends if a member can't be filled by `--preload`, or if the thread that accepts clients has panicked.
+    /// Ends if a member can't be filled by `--preload`, or if a thread that accepts clients has panicked.
     pub(crate) failure: BoxFuture<'static, Error>,
     /// Ends when the node has to start again to become the member that its list names.
     pub(crate) listed: BoxFuture<'static, ()>,
@@ -93,8 +95,16 @@ impl Parts {
         let runtime = self.runtime().clone();
         let _inside = runtime.enter();
         let addresses = opened.addresses();
-        let Opened { config, app, server, grpc_server, http, grpc, metrics, switches, failure } = opened;
+        let Opened { config, app, server, grpc_server, http, grpc, metrics, dns, switches, failure } = opened;
         self.backups = backups::start(&config, &app)?;
+        let failure = match dns {
+            Some(sockets) => {
+                let (alive, ended) = oneshot::channel();
+                self.dns = Some(DnsServer::start(sockets, &app, &server, alive)?);
+                or_end(failure, ended, "the node no longer answers DNS")
+            }
+            None => failure,
+        };
         announce(&http, &app, &config);
         start_tasks(&config, &app)?;
         tokio::spawn(erased(listener::excuse_silence(app.clone(), [server.clone(), grpc_server.clone()])));
@@ -141,11 +151,19 @@ impl Parts {
             handle.block_on(accepting);
         });
         self.ports = Some((close, thread));
-        let deaf = ended.map(|_| Error::Setup("the node no longer accepts clients".into()));
-        let failure = select(failure, deaf).map(|first| first.factor_first().0).boxed();
+        let failure = or_end(failure, ended, "the node no longer accepts clients");
         let drain = Box::new(move || server.drain());
         Ok(Serving { app, addresses, reloader: Reloader(reloads), drain, failure, listed: listed.boxed() })
     }
+}
+
+/// Lets `failure` also end when a thread drops the sender of `ended`.
+fn or_end(
+    failure: BoxFuture<'static, Error>,
+    ended: oneshot::Receiver<()>,
+    text: &'static str,
+) -> BoxFuture<'static, Error> {
+    select(failure, ended.map(|_| Error::Setup(text.into()))).map(|first| first.factor_first().0).boxed()
 }
 
 /// Starts the tasks that need nothing but `app`, and tells the other parts that the node serves.
@@ -157,6 +175,7 @@ fn start_tasks(config: &Config, app: &Arc<App>) -> Result<()> {
     lapse::follow(app, config);
     app.registry.hearing().refusals.set_limit(app.clock.now_ms().saturating_add(config.restore.max_downtime_ms));
     callers::follow(app, config);
+    crate::api::dns::follow(app, config);
     tokio::spawn(erased(directory::review::run(app.clone())));
     tokio::spawn(erased(alarms::incidents::run(app.clone())));
     tokio::spawn(erased(alarms::misses::run(app.clone())));

@@ -107,7 +107,7 @@ impl Parts {
             if app.consensus.is_none() {
                 accounts::ensure_admin(&config, &app).await?;
             }
-            Ok(Opened { config, app, server, grpc_server, http, grpc, metrics, switches, failure })
+            Ok(Opened { config, app, server, grpc_server, http, grpc, metrics, dns: sockets.dns, switches, failure })
         })
     }
 

@@ -119,6 +119,14 @@ fn build_service_info(service: &Service, view: &ServiceView, key: &ListKey<'_>, 
     print_service_info(&service.key().name, key, protected, service.sending_ms(view, now_ms), hosts)
 }
 
+/// Returns the instances that a subscriber of Nacos 2.x or 3.x would call.
+pub(crate) fn callable(view: &ServiceView) -> Vec<Listed> {
+    let mut all = with_further_entries(view.instances_for_clients());
+    let protected = is_protected(Protection::Nacos2, view, &chosen(&all, ""));
+    all.retain(|(_, instance)| instance.enabled && (instance.healthy || protected) && instance.weight > 0.0);
+    all
+}
+
 /// Prints the instances `hosts` of a service in the form of Nacos 2.x or 3.x.
 fn print_service_info<'h>(
     service: &str,

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::model::dns::Records;
 use crate::model::{ClusterSettings, Instance, ServiceSettings};
 use crate::registry::{DatedList, Slot};
 
@@ -92,6 +93,8 @@ pub(super) struct Lists {
     pub(super) checksum: Option<Arc<str>>,
     /// The checksum that Nacos nodes use to compare the ephemeral instances of a service. `None` until it is needed.
     pub(super) list_checksum: Option<Arc<str>>,
+    /// The answers to queries by DNS. `None` until somebody asks.
+    pub(super) records: Option<Arc<Records>>,
 }
 
 impl Lists {

@@ -3,12 +3,15 @@
 //! Every service is in two indexes. Heartbeats look up a service by its name. Among 5,000 services, this takes 0.05 µs
 //! in a hash table and 0.3 µs in an ordered map. The API shows services page by page in order of names, and an ordered
 //! map can return a page without sorting. One lock guards both indexes, so they always hold the same services.
+//!
+//! DNS ignores letter case, so it needs a third index. The first query builds it, and without DNS it takes no memory.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 use std::ops::{Bound, Range};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashTable};
 use parking_lot::RwLock;
 
 use super::{Service, fitting_capacity};
@@ -24,6 +27,35 @@ pub(crate) struct Namespace {
 struct Services {
     by_name: HashMap<Arc<str>, Arc<Service>, foldhash::fast::RandomState>,
     in_order: BTreeMap<Arc<str>, Arc<Service>>,
+    by_dotted: OnceLock<Dotted>,
+}
+
+/// Finds services by their [dotted names](ServiceKey::dotted).
+#[derive(Default)]
+struct Dotted {
+    services: HashTable<Arc<Service>>,
+    hasher: foldhash::fast::RandomState,
+}
+
+impl Dotted {
+    fn of<'s>(services: impl ExactSizeIterator<Item = &'s Arc<Service>>) -> Self {
+        let mut index = Self { services: HashTable::with_capacity(services.len()), ..Self::default() };
+        services.for_each(|service| index.add(service));
+        index
+    }
+
+    fn add(&mut self, service: &Arc<Service>) {
+        let hash = |service: &Arc<Service>| self.hasher.hash_one(service.key().dotted());
+        self.services.insert_unique(hash(service), service.clone(), hash);
+    }
+
+    fn remove(&mut self, service: &Arc<Service>) {
+        let hash = |service: &Arc<Service>| self.hasher.hash_one(service.key().dotted());
+        if let Ok(entry) = self.services.find_entry(hash(service), |known| Arc::ptr_eq(known, service)) {
+            entry.remove();
+        }
+        self.services.shrink_to(fitting_capacity(self.services.len(), self.services.capacity()), hash);
+    }
 }
 
 impl Services {
@@ -52,6 +84,14 @@ impl Namespace {
         self.services.read().by_name.get(name).cloned()
     }
 
+    /// Finds the services with this [dotted name](ServiceKey::dotted).
+    pub(crate) fn dotted(&self, dotted: &str) -> Vec<Arc<Service>> {
+        let services = self.services.read();
+        let index = services.by_dotted.get_or_init(|| Dotted::of(services.by_name.values()));
+        let found = index.services.iter_hash(index.hasher.hash_one(dotted));
+        found.filter(|service| service.key().is_dotted(dotted)).cloned().collect()
+    }
+
     /// All services, sorted by name.
     pub(crate) fn services(&self) -> Vec<Arc<Service>> {
         self.services.read().in_order.values().cloned().collect()
@@ -78,6 +118,9 @@ impl Namespace {
         let service = Arc::new(Service::new(ServiceKey { namespace: self.name.clone(), name: name.clone() }));
         services.by_name.insert(name.clone(), service.clone());
         services.in_order.insert(name.clone(), service.clone());
+        if let Some(index) = services.by_dotted.get_mut() {
+            index.add(&service);
+        }
         (service, true)
     }
 
@@ -86,6 +129,9 @@ impl Namespace {
         let mut services = self.services.write();
         let service = services.by_name.remove(name)?;
         services.in_order.remove(name);
+        if let Some(index) = services.by_dotted.get_mut() {
+            index.remove(&service);
+        }
         let capacity = fitting_capacity(services.by_name.len(), services.by_name.capacity());
         services.by_name.shrink_to(capacity);
         Some((service, services.by_name.is_empty()))
@@ -115,6 +161,18 @@ mod tests {
         assert_eq!(names(&namespace.page("", 5..9)), ["G@@c"]);
         assert!(namespace.remove_service("G@@a").is_some_and(|(_, is_empty)| !is_empty));
         assert_eq!(names(&namespace.page("G@@", 1..3)), ["G@@b", "G@@c"]);
+    }
+
+    #[test]
+    fn dotted_names_are_found_before_and_after_the_first_query() {
+        let namespace = namespace(["G@@a.b", "b.G@@A", "G@@a.b@@c", "G@@a"].map(String::from));
+        assert!(namespace.services.read().by_dotted.get().is_none());
+        assert_eq!(namespace.dotted("a.b.g").len(), 2);
+        namespace.ensure_service(&"g@@A.B".into());
+        namespace.remove_service("G@@a.b");
+        let mut found = namespace.dotted("a.b.g");
+        found.sort_by(|one, other| one.key().cmp(other.key()));
+        assert_eq!(names(&found), ["b.G@@A", "g@@A.B"]);
     }
 
     #[test]

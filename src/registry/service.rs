@@ -26,6 +26,7 @@ use super::slot::Slot;
 use super::{DatedList, digest};
 use crate::error::{Error, Result};
 use crate::model::clock::Now;
+use crate::model::dns::Records;
 use crate::model::fact::Fact;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
 
@@ -372,6 +373,20 @@ impl Service {
         let mut lists = self.lists.write();
         if self.version.load(Ordering::Acquire) == view.version {
             lists.list_checksum = Some(made.clone());
+        }
+        made
+    }
+
+    /// Returns the records for DNS, which `make` encodes. The result is kept until the service changes.
+    pub(crate) fn records(&self, make: impl FnOnce(&ServiceView) -> Records) -> Arc<Records> {
+        if let Some(known) = &self.lists.read().records {
+            return known.clone();
+        }
+        let view = self.view();
+        let made = Arc::new(make(&view));
+        let mut lists = self.lists.write();
+        if self.version.load(Ordering::Acquire) == view.version {
+            lists.records = Some(made.clone());
         }
         made
     }

@@ -47,6 +47,12 @@ pub struct Flags {
     /// The first start creates the user `nacos` and prints its password.
     #[arg(long)]
     pub auth: bool,
+    /// Answer DNS queries for services, on port 5353
+    ///
+    /// The service orders is then called orders.nacos. DNS has no login, so with authentication it needs
+    /// nacre.dns.namespaces.
+    #[arg(long)]
+    pub dns: bool,
     /// Serve metrics on this address and port too, without a login [default: none]
     #[arg(long, value_name = "HOST:PORT", help_heading = "Logs and metrics")]
     pub metrics_bind: Option<String>,
@@ -76,6 +82,7 @@ impl Flags {
             ("--durability", "nacre.store.durability", self.durability.clone()),
             ("--member", super::MEMBERS_KEY, members),
             ("--auth", "nacos.core.auth.enabled", self.auth.then(|| "true".to_owned())),
+            ("--dns", super::dns::ENABLED_KEY, self.dns.then(|| "true".to_owned())),
             ("--metrics-bind", "nacre.metrics.bind", self.metrics_bind.clone()),
             ("--log-level", "nacre.log.level", self.log_level.clone()),
             ("--log-format", "nacre.log.format", self.log_format.clone()),

@@ -8,6 +8,7 @@
 use super::auth::{AuthProperties, GuardSettings};
 use super::backup::BackupSettings;
 use super::cluster::{AddressServer, ClusterSettings, MemberProperties};
+use super::dns::DnsSettings;
 use super::groups::{
     ApiSettings, CheckSettings, CommitLimits, ConfigurationSettings, HttpLimits, NamingSettings, ProxySettings,
     RaftSettings, RestoreSettings, ServerProperties, StoreSettings, WaitSettings,
@@ -89,6 +90,7 @@ pub fn keys() -> impl Iterator<Item = &'static Key> {
         MemberTlsProperties::KEYS,
         RaftSettings::KEYS,
         CommitLimits::KEYS,
+        DnsSettings::KEYS,
     ];
     groups.into_iter().flatten()
 }

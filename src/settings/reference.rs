@@ -65,6 +65,7 @@ fn flag_of(key: &Key) -> Option<&'static str> {
         durability: given(),
         members: vec![String::new()],
         auth: true,
+        dns: true,
         metrics_bind: given(),
         check_config: false,
         log_level: given(),

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 
 use crate::error::{one_line, without_passwords};
+use crate::model::address::is_host_name;
 
 /// If the value of a property is invalid, the error message shows at most this many characters of it.
 const SHOWN_CHARS: usize = 120;
@@ -105,18 +106,7 @@ pub(super) fn bind_with_port(text: &str) -> Result<(Option<IpAddr>, u16), String
 
 /// Accepts an IP address or a host name, without a port. Returns an IPv6 address without brackets.
 pub(super) fn host(text: &str) -> Result<String, String> {
-    let is_label = |label: &str| {
-        let is_legal = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
-        (1..=63).contains(&label.len())
-            && label.bytes().all(is_legal)
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-    };
-    // A text of only digits and dots is never a host name. It must be a valid IP address.
-    let name = text.strip_suffix('.').unwrap_or(text);
-    let is_name =
-        name.len() <= 253 && name.contains(|c: char| !c.is_ascii_digit() && c != '.') && name.split('.').all(is_label);
-    if is_name || without_brackets(text).parse::<IpAddr>().is_ok() {
+    if is_host_name(text) || without_brackets(text).parse::<IpAddr>().is_ok() {
         Ok(without_brackets(text).to_owned())
     } else {
         Err("an IP address or a host name, without a port".to_owned())

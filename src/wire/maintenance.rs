@@ -61,4 +61,7 @@ pub(crate) struct Spread {
     pub(crate) offered: Vec<Name>,
     /// The subscribers that have no usable instance left, and whose libraries keep the old list by default.
     pub(crate) ignoring_empty_lists: Vec<String>,
+    /// How long a resolver may keep the address, if a member answers for one of the services by DNS.
+    #[serde(default, rename = "dnsTtlSeconds", skip_serializing_if = "Option::is_none")]
+    pub(crate) dns_ttl_s: Option<u32>,
 }

@@ -25,6 +25,7 @@ mod configs;
 mod conformance;
 mod damage;
 mod disk_full;
+mod dns;
 mod effects;
 mod embedded;
 mod every_day;

@@ -32,6 +32,8 @@ pub(crate) struct Callers {
     networks: RwLock<Vec<IpNet>>,
     /// The refused callers, each with the time of its latest line in the log, in ms.
     refused: Mutex<Vec<(Caller, u64)>>,
+    /// Whether a request has been refused since the start. A query by DNS doesn't count.
+    has_refused: AtomicBool,
 }
 
 impl Callers {
@@ -40,6 +42,7 @@ impl Callers {
             is_undecided: AtomicBool::new(!config.is_decided()),
             networks: RwLock::new(config.guards.anonymous_from.clone()),
             refused: Mutex::default(),
+            has_refused: AtomicBool::new(false),
         }
     }
 
@@ -110,12 +113,20 @@ pub(crate) fn check(app: &App, caller: Caller) -> Result<(), Denial> {
 
 #[cold]
 fn refuse(app: &App, caller: Caller) -> Denial {
-    let now_ms = app.clock.now_ms();
     if let Some(ip) = caller.address() {
         app.registry.hearing().refusals.note(&ip.to_string());
     }
+    report(app, caller);
+    if !app.callers.has_refused.swap(true, Ordering::Relaxed) {
+        note_restored_machines(app);
+    }
+    Denial::Foreign(caller)
+}
+
+/// Names a refused caller in the log and in the alert, unless they have just done so.
+pub(super) fn report(app: &App, caller: Caller) {
+    let now_ms = app.clock.now_ms();
     let mut refused = app.callers.refused.lock();
-    let is_first = refused.is_empty();
     let is_recent = |logged_ms: u64| now_ms < logged_ms + LOG_PAUSE_MS;
     let is_due = !refused.iter().any(|(known, logged_ms)| *known == caller && is_recent(*logged_ms))
         && refused.iter().filter(|(_, logged_ms)| is_recent(*logged_ms)).count() < MAX_NAMED;
@@ -125,11 +136,11 @@ fn refuse(app: &App, caller: Caller) -> Denial {
         refused.truncate(MAX_NAMED);
         tracing::warn!("{}", refusal(&[caller]));
     }
-    drop(refused);
-    if is_first {
-        note_restored_machines(app);
-    }
-    Denial::Foreign(caller)
+}
+
+/// Ends the alert. A caller that is still refused raises it again.
+pub(in crate::api) fn forget(app: &App) {
+    app.callers.refused.lock().clear();
 }
 
 /// Returns the text that tells the `callers` and the operator what to do.

@@ -14,7 +14,7 @@ use crate::api::former::{self, RETURN_TIME};
 use crate::api::instances::lists;
 use crate::api::inventory::name_of;
 use crate::api::survey::{self, Gap, Question, Replies};
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, dns};
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::error::Result;
 use crate::model::maintenance::Endpoint;
@@ -37,6 +37,9 @@ pub(crate) struct Progress {
     ignoring: Vec<Recipient>,
     /// The subscribers from before the start that are not back. `None` stands for unknown ones.
     awaited: Vec<Option<IpAddr>>,
+    /// The TTL of the member's answers by DNS, if it gives any for the service.
+    #[serde(default)]
+    dns_ttl_s: Option<u32>,
 }
 
 impl Progress {
@@ -55,7 +58,8 @@ impl Progress {
         let heedless = all.iter().filter(|one| ignores_empty_lists(&one.agent, one.is_connected));
         let ignoring = heedless.filter(|one| one.clusters.iter().any(&mut is_emptied)).cloned().collect();
         let (informed, lacking): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| one.has_list);
-        Self { service: key.clone(), is_offered, informed: informed.len(), lacking, ignoring, awaited }
+        let dns_ttl_s = dns::ttl_s(app, key);
+        Self { service: key.clone(), is_offered, informed: informed.len(), lacking, ignoring, awaited, dns_ttl_s }
     }
 }
 
@@ -79,7 +83,9 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
     let survey = replies.join(app);
     let own = app.members.own().address();
     let mut spread = Spread::default();
-    for (member, Progress { service: key, is_offered, informed, lacking, ignoring, awaited }) in survey.withdrawals {
+    for (member, progress) in survey.withdrawals {
+        let Progress { service: key, is_offered, informed, lacking, ignoring, awaited, dns_ttl_s } = progress;
+        spread.dns_ttl_s = spread.dns_ttl_s.max(dns_ttl_s);
         let service = name_of(&key);
         let node = if app.is_member() { format!("the member {member}") } else { "the node".to_owned() };
         // The API names subscribers only to users who may read the whole namespace.

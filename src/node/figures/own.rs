@@ -30,6 +30,7 @@ pub(super) fn show(app: &App, metrics: &NodeMetrics, page: &mut Page) {
     commit(app, page);
     http(metrics, page);
     grpc(app, metrics, page);
+    dns(app, page);
     push(app, page);
     health(app, metrics, page);
     registry(app, page);
@@ -184,6 +185,16 @@ fn grpc(app: &App, metrics: &NodeMetrics, page: &mut Page) {
     page.counter("nacre_grpc_connections_accepted_total", "Connections accepted for gRPC.").count(&[], stats.accepted);
     page.gauge("nacre_grpc_subscriptions", "Current subscriptions of clients that use gRPC.")
         .count(&[], app.push.streams().count() as u64);
+}
+
+fn dns(app: &App, page: &mut Page) {
+    let mut queries = page.counter(
+        "nacre_dns_queries_total",
+        "DNS queries by result: answered, empty, ambiguous, refused, malformed, unready or limited.",
+    );
+    for (result, count) in app.dns.counts() {
+        queries.count(&[("result", result)], count);
+    }
 }
 
 fn push(app: &App, page: &mut Page) {

@@ -72,6 +72,7 @@ async fn full_page() -> String {
     world.app.registry.apply(Row::Maintenance(place, Some(maintenance)), 0, false);
     let key = InstanceKey { service, cluster: "c".into(), ip: "10.0.0.1".into(), port: 80, ephemeral: true };
     world.app.commit.run(Command::Register(key, Instance::default())).await.unwrap();
+    world.app.dns.settings.write().is_enabled = true;
     world.app.traffic.note(0, 200, Duration::ZERO);
     world.app.traffic.note_grpc("InstanceRequest", None, Duration::ZERO);
     // Which of these values a node knows depends on its machine.

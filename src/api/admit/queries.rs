@@ -1,0 +1,49 @@
+//! Decides whether a query by DNS gets an answer.
+//!
+//! DNS has no login, so only the address of the asker counts. Anybody can forge that of a datagram. So a query tells
+//! `registry::hearing` nothing, whether it is admitted or refused.
+
+use std::net::IpAddr;
+
+use super::{Admitted, Closed, Denial, Who, callers, check_fit_for_lists, check_status};
+use crate::api::App;
+use crate::api::accounts::lapse;
+use crate::api::current::Standing;
+use crate::auth::Area;
+use crate::auth::access::Action;
+use crate::model::address::is_within;
+use crate::model::fault::Fault;
+use crate::model::status::ServerStatus;
+use crate::net::proxy::Caller;
+use crate::settings::dns::NETWORKS_KEY;
+
+/// Admits a query from `ip` if that may ask, and if a client library would now get its lists from this node.
+pub(crate) fn admit(app: &App, ip: IpAddr) -> Result<Admitted, Denial> {
+    if !may_ask(app, ip) {
+        app.dns.refusals.warn(app, format!("DNS refuses {ip}; {NETWORKS_KEY} names the networks that may ask"));
+        return Err(Denial::Foreign(Caller::At(ip)));
+    }
+    let obstacle = lapse::obstacle(app);
+    if obstacle.is_some() || matches!(app.faults.now(), Fault::Hang | Fault::Cut) {
+        return Err(Denial::Closed(Closed { status: ServerStatus::Down, obstacle }));
+    }
+    check_status(app, &app.switches(), Action::Read).map_err(Denial::Closed)?;
+    check_fit_for_lists(app)?;
+    Ok(Admitted::new(Who::Anybody, Area::Clients, Standing::Unsure))
+}
+
+fn may_ask(app: &App, ip: IpAddr) -> bool {
+    let caller = Caller::At(ip);
+    let settings = app.dns.settings.read();
+    if !settings.networks.is_empty() {
+        return is_within(&settings.networks, ip);
+    }
+    if app.auth.guards(Area::Clients) {
+        return callers::is_local(app, caller);
+    }
+    let is_served = callers::is_served(app, caller);
+    if !is_served {
+        callers::report(app, caller);
+    }
+    is_served
+}

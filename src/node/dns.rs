@@ -1,0 +1,75 @@
+//! Binds the ports for DNS, and starts and stops the thread that answers there.
+
+use std::io;
+use std::sync::Arc;
+use std::thread;
+
+use socket2::Socket;
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
+
+use super::listener;
+use crate::api::App;
+use crate::dns::{self, Datagrams};
+use crate::error::{Error, Result};
+use crate::net::server::{Limits, Server};
+use crate::settings::Config;
+use crate::settings::dns::PORT_KEY;
+
+/// The sockets for UDP and TCP, which have the same port. Datagrams wait in the queue of the system until the node serves.
+pub(super) struct DnsSockets {
+    udp: Socket,
+    tcp: Socket,
+    max_connections: usize,
+}
+
+impl DnsSockets {
+    pub(super) fn bind(config: &Config, max_connections: usize) -> Result<Self> {
+        let (tcp, udp) = listener::bind_with_udp(config.bind, config.dns.port).map_err(|error| {
+            Error::Setup(format!("{error}; {PORT_KEY} sets another port for DNS, and mDNS often has 5353"))
+        })?;
+        Ok(Self { udp, tcp, max_connections })
+    }
+}
+
+/// The running server for DNS.
+pub(super) struct DnsServer {
+    stop: oneshot::Sender<()>,
+    thread: thread::JoinHandle<()>,
+}
+
+impl DnsServer {
+    /// Starts to answer. The connections trust the proxies of `main`. The thread drops `alive` when it ends.
+    pub(super) fn start(
+        sockets: DnsSockets,
+        app: &Arc<App>,
+        main: &Server,
+        alive: oneshot::Sender<()>,
+    ) -> Result<Self> {
+        let failed = |error: io::Error| Error::Setup(format!("the server for DNS can't start: {error}"));
+        let DnsSockets { udp, tcp, max_connections } = sockets;
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let (listener, datagrams) = {
+            let _inside = runtime.enter();
+            (listener::listen(tcp)?, Datagrams::new(udp).map_err(failed)?)
+        };
+        let address = listener.local_addr().map_err(failed)?.to_string();
+        tracing::info!(address, "DNS answers for the names below {}", app.dns.settings.read().suffix);
+        let server = main.with_same_proxies(Limits { max_connections, ..Limits::default() });
+        let serving = dns::serve(app.clone(), datagrams, listener, server);
+        let (stop, stopped) = oneshot::channel();
+        let run = move || {
+            let _alive = alive;
+            runtime.block_on(futures_util::future::select(Box::pin(serving), stopped));
+        };
+        Ok(Self { stop, thread: thread::Builder::new().name("dns".into()).spawn(run).map_err(failed)? })
+    }
+
+    /// Closes the ports and all connections. No answer is waited for, because an asker repeats its query.
+    pub(super) fn stop(self) {
+        drop(self.stop);
+        if self.thread.join().is_err() {
+            tracing::error!("the server for DNS has panicked");
+        }
+    }
+}
