@@ -50,6 +50,11 @@ pub mod instances {}
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/deploying.md"))]
 pub mod deploying {}
 
+/// Finding services by DNS, for nginx, HAProxy and programs without a Nacos library.
+///
+#[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/dns.md"))]
+pub mod dns {}
+
 /// Publishing and rolling back configurations, and gray releases.
 ///
 #[cfg_attr(doc, doc = include_str!("guide/links.md"), doc = include_str!("guide/configurations.md"))]
