@@ -3,8 +3,7 @@
 //! This is the third transport beside `http` and `grpc`. `udp` and `tcp` receive the queries, and `message` decodes one,
 //! asks `api::dns`, and encodes the answer. The node is authoritative for its suffix, and forwards nothing.
 //!
-//! The node runs all of this on one thread of its own. So a flood of queries takes at most one core, and no heartbeat
-//! waits behind it.
+//! UDP and TCP each have one thread of their own, so no heartbeat waits behind a flood of queries.
 
 mod message;
 mod tcp;
@@ -18,13 +17,18 @@ use tokio::net::TcpListener;
 
 use crate::api::App;
 use crate::net::server::Server;
+use crate::os::task::spawn_blocking;
 use message::Responder;
 pub(crate) use udp::Datagrams;
 
-/// Answers queries over UDP and TCP until the future is dropped.
+/// Answers queries over UDP and TCP until the future is dropped. It only ends by itself after a panic.
 pub(crate) async fn serve(app: Arc<App>, datagrams: Datagrams, listener: TcpListener, server: Server) {
     let responder = Arc::new(Responder::new(app));
-    let of_connections = responder.clone();
-    let converse = move |stream, conn| tcp::converse(of_connections.clone(), stream, conn);
-    tokio::join!(datagrams.serve(&responder), server.run_connections(listener, converse, std::future::pending()));
+    let of_datagrams = responder.clone();
+    let _stop = datagrams.stop_on_drop();
+    let converse = move |stream, conn| tcp::converse(responder.clone(), stream, conn);
+    tokio::select! {
+        _ = spawn_blocking(move || datagrams.serve(&of_datagrams)) => {}
+        _ = server.run_connections(listener, converse, std::future::pending()) => {}
+    }
 }

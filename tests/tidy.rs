@@ -203,6 +203,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("h2", &["measure::loadgen::client"]),
     ("prost", &["grpc"]),
     ("hickory_proto", &["dns", "wire::dns"]),
+    ("mio", &["dns::udp"]),
     ("quinn_udp", &["dns::udp"]),
     ("mysql_common", &["health::checks::mysql"]),
     ("url", &["health::checks::http", "settings::journal", "settings::outside"]),

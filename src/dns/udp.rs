@@ -3,24 +3,26 @@
 //! An answer leaves from the address that its query went to. On a machine with several addresses, the system might choose
 //! another one, and the asker would drop the answer. Other machines only get a limited rate of answers, because a forged
 //! sender address would turn the node against a third party.
+//!
+//! The socket is polled without tokio, which would also wake the thread after each answer that has left. On a node that
+//! isn't busy, that costs a third more CPU time.
 
 use std::collections::HashMap;
-use std::io::{self, IoSliceMut};
+use std::io::{self, ErrorKind, IoSliceMut};
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use quinn_udp::{RecvMeta, Transmit, UdpSocketState};
+use mio::net::UdpSocket;
+use mio::{Events, Interest, Poll, Token, Waker};
+use quinn_udp::{BATCH_SIZE, RecvMeta, Transmit, UdpSocketState};
 use socket2::Socket;
-use tokio::io::Interest;
-use tokio::net::UdpSocket;
-use tokio::task::coop::consume_budget;
 
 use super::message::{Carrier, Responder};
 use crate::api::admit::callers::is_local;
 use crate::api::dns::Outcome;
 use crate::net::proxy::Caller;
 
-/// One system call takes up to this many datagrams.
-const BATCH: usize = 8;
 /// The system may join datagrams of one sender, up to this size.
 const BUFFER_BYTES: usize = 64 << 10;
 /// The node asks for a queue of this size, so that a burst of queries isn't lost. The system may grant less.
@@ -32,30 +34,58 @@ const MAX_SENDERS: usize = 1 << 16;
 pub(crate) struct Datagrams {
     socket: UdpSocket,
     state: UdpSocketState,
+    poll: Poll,
+    stop: Arc<Stop>,
+}
+
+struct Stop {
+    is_wanted: AtomicBool,
+    waker: Waker,
+}
+
+/// Ends [`Datagrams::serve`] when it is dropped.
+pub(super) struct StopOnDrop(Arc<Stop>);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.is_wanted.store(true, Ordering::Release);
+        let _ = self.0.waker.wake();
+    }
 }
 
 impl Datagrams {
-    /// Takes over a bound socket. This must run within the runtime that will serve it.
+    /// Takes over a bound socket.
     pub(crate) fn new(socket: Socket) -> io::Result<Self> {
         let _ = socket.set_recv_buffer_size(QUEUE_BYTES);
         let state = UdpSocketState::new((&socket).into())?;
-        Ok(Self { socket: UdpSocket::from_std(socket.into())?, state })
+        let mut socket = UdpSocket::from_std(socket.into());
+        let poll = Poll::new()?;
+        poll.registry().register(&mut socket, Token(0), Interest::READABLE)?;
+        let stop = Stop { is_wanted: AtomicBool::new(false), waker: Waker::new(poll.registry(), Token(1))? };
+        Ok(Self { socket, state, poll, stop: Arc::new(stop) })
     }
 
-    /// Answers datagrams, and never returns.
-    pub(super) async fn serve(self, responder: &Responder) {
+    pub(super) fn stop_on_drop(&self) -> StopOnDrop {
+        StopOnDrop(self.stop.clone())
+    }
+
+    /// Answers datagrams, and blocks until it is stopped.
+    pub(super) fn serve(mut self, responder: &Responder) {
         let app = &responder.app;
         let mut rates = Rates::new(app.dns.settings.read().max_rate);
-        let mut space = vec![0; BATCH * BUFFER_BYTES];
+        let mut space = vec![0; BATCH_SIZE * BUFFER_BYTES];
         let mut buffers: Vec<_> = space.chunks_mut(BUFFER_BYTES).map(IoSliceMut::new).collect();
-        let mut arrivals = [RecvMeta::default(); BATCH];
+        let mut arrivals = [RecvMeta::default(); BATCH_SIZE];
+        let mut events = Events::with_capacity(2);
         let mut answer = Vec::new();
-        loop {
-            // The connections share this thread.
-            consume_budget().await;
-            let receive = || self.state.recv((&self.socket).into(), &mut buffers, &mut arrivals);
-            // An error concerns one datagram, such as an earlier answer that Windows could not deliver.
-            let count = self.socket.async_io(Interest::READABLE, receive).await.unwrap_or(0);
+        while !self.stop.is_wanted.load(Ordering::Acquire) {
+            let count = match self.socket.try_io(|| self.state.recv((&self.socket).into(), &mut buffers, &mut arrivals))
+            {
+                Ok(count) => count,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => 0,
+                // This only concerns one datagram, such as an earlier answer that Windows could not deliver.
+                Err(_) => continue,
+            };
             for (arrival, buffer) in arrivals.iter().zip(&buffers).take(count) {
                 let from = arrival.addr.ip().to_canonical();
                 for query in buffer.get(..arrival.len).unwrap_or_default().chunks(arrival.stride.max(1)) {
@@ -66,6 +96,10 @@ impl Datagrams {
                     responder.respond(query, from, Carrier::Udp, &mut answer);
                     self.send(&answer, arrival);
                 }
+            }
+            // A batch that isn't full has emptied the queue. The wait only fails if a signal interrupts it.
+            if count < BATCH_SIZE {
+                let _ = self.poll.poll(&mut events, None);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Binds the ports for DNS, and starts and stops the thread that answers there.
+//! Binds the ports for DNS, and starts and stops the threads that answer there.
 
 use std::io;
 use std::sync::Arc;
@@ -48,10 +48,11 @@ impl DnsServer {
     ) -> Result<Self> {
         let failed = |error: io::Error| Error::Setup(format!("the server for DNS can't start: {error}"));
         let DnsSockets { udp, tcp, max_connections } = sockets;
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
-        let (listener, datagrams) = {
+        let runtime = Builder::new_current_thread().enable_all().thread_name("dns-udp").build().map_err(failed)?;
+        let datagrams = Datagrams::new(udp).map_err(failed)?;
+        let listener = {
             let _inside = runtime.enter();
-            (listener::listen(tcp)?, Datagrams::new(udp).map_err(failed)?)
+            listener::listen(tcp)?
         };
         let address = listener.local_addr().map_err(failed)?.to_string();
         tracing::info!(address, "DNS answers for the names below {}", app.dns.settings.read().suffix);
@@ -62,7 +63,7 @@ impl DnsServer {
             let _alive = alive;
             runtime.block_on(futures_util::future::select(Box::pin(serving), stopped));
         };
-        Ok(Self { stop, thread: thread::Builder::new().name("dns".into()).spawn(run).map_err(failed)? })
+        Ok(Self { stop, thread: thread::Builder::new().name("dns-tcp".into()).spawn(run).map_err(failed)? })
     }
 
     /// Closes the ports and all connections. No answer is waited for, because an asker repeats its query.
