@@ -1,11 +1,11 @@
 """Measures the queries per CPU second of DNS: python3 benches/dns.py PROGRAM
 
-The baselines are CoreDNS and Consul, with the same service of ten instances. A second node has 100,000 more services, which
-should not change what a query costs. The servers take turns, because the speed of a machine drifts. Their CPU time is that
-of the whole process. At the end, a flood of queries should not delay heartbeats.
+The baselines are CoreDNS and Consul, with the same service of ten instances. A second node has 100,000 more services,
+which should not change what a query costs. The servers take turns, because the speed of a machine drifts. Their CPU
+time is that of the whole process. At the end, a flood of queries should not delay heartbeats.
 
-This needs Linux, `dig`, `dnsperf`, `coredns` and `consul`, and takes five minutes. Run it in a network namespace of its own,
-because the servers use fixed ports.
+This needs Linux, `dig`, `dnsperf`, `coredns` and `consul`, and takes five minutes. Run it in a network namespace of its
+own, because the servers use fixed ports.
 """
 
 import http.client

@@ -5,10 +5,8 @@
 //!
 //! UDP and TCP each have one thread of their own, so no heartbeat waits behind a flood of queries.
 
-mod message;
+pub(crate) mod message;
 mod tcp;
-#[cfg(test)]
-mod tests;
 mod udp;
 
 use std::sync::Arc;

@@ -202,7 +202,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("tonic", &["grpc", "measure::loadgen::client"]),
     ("h2", &["measure::loadgen::client"]),
     ("prost", &["grpc"]),
-    ("hickory_proto", &["dns", "wire::dns"]),
+    ("hickory_proto", &["dns", "wire::dns", "node::dns::tests"]),
     ("mio", &["dns::udp"]),
     ("quinn_udp", &["dns::udp"]),
     ("mysql_common", &["health::checks::mysql"]),

@@ -27,13 +27,13 @@ const EDNS_BYTES: usize = 11;
 
 /// The protocol that has brought a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Carrier {
+pub(crate) enum Carrier {
     Udp,
     Tcp,
 }
 
 /// Answers the queries of one node.
-pub(super) struct Responder {
+pub(crate) struct Responder {
     pub(super) app: Arc<App>,
     soa: Option<Record>,
 }
@@ -48,13 +48,13 @@ struct Sections<'r> {
 }
 
 impl Responder {
-    pub(super) fn new(app: Arc<App>) -> Self {
+    pub(crate) fn new(app: Arc<App>) -> Self {
         let settings = app.dns.settings.read().clone();
         Self { app, soa: Zone { suffix: &settings.suffix, ttl_s: settings.ttl_s }.soa() }
     }
 
     /// Writes the answer to `query` into `out`, which stays empty if the query gets none.
-    pub(super) fn respond(&self, query: &[u8], from: IpAddr, carrier: Carrier, out: &mut Vec<u8>) {
+    pub(crate) fn respond(&self, query: &[u8], from: IpAddr, carrier: Carrier, out: &mut Vec<u8>) {
         out.clear();
         let outcome = match decode(query) {
             Ok(message) => self.answer(&message, from, carrier, out),

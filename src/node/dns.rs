@@ -1,5 +1,8 @@
 //! Binds the ports for DNS, and starts and stops the threads that answer there.
 
+#[cfg(test)]
+mod tests;
+
 use std::io;
 use std::sync::Arc;
 use std::thread;

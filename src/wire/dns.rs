@@ -4,8 +4,8 @@
 //! the name of the question. That repeats the question's letter case, and lets the SRV records of 1,000 instances fit into
 //! one message, whereas hickory only compresses the first 120 names.
 
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use hickory_proto::ProtoError;
 use hickory_proto::rr::rdata::{SOA, SRV};

@@ -1,5 +1,5 @@
-//! Tests of DNS at a running node: its sockets, who may ask, members and restarts. `src/dns/tests.rs` has the names and
-//! records, and `tests/interop/dns` the real proxies and resolvers.
+//! Tests of DNS at a running node: its sockets, who may ask, members and restarts. `src/node/dns/tests.rs` has the names
+//! and records, and `tests/interop/dns` the real proxies and resolvers.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};

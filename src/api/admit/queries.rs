@@ -12,7 +12,6 @@ use crate::api::current::Standing;
 use crate::auth::Area;
 use crate::auth::access::Action;
 use crate::model::address::is_within;
-use crate::model::fault::Fault;
 use crate::model::status::ServerStatus;
 use crate::net::proxy::Caller;
 use crate::settings::dns::NETWORKS_KEY;
@@ -24,7 +23,7 @@ pub(crate) fn admit(app: &App, ip: IpAddr) -> Result<Admitted, Denial> {
         return Err(Denial::Foreign(Caller::At(ip)));
     }
     let obstacle = lapse::obstacle(app);
-    if obstacle.is_some() || matches!(app.faults.now(), Fault::Hang | Fault::Cut) {
+    if obstacle.is_some() || !app.faults.now().serves() {
         return Err(Denial::Closed(Closed { status: ServerStatus::Down, obstacle }));
     }
     check_status(app, &app.switches(), Action::Read).map_err(Denial::Closed)?;

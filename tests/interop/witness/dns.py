@@ -1,10 +1,10 @@
 """The story of proxies and resolvers that find a service by DNS: python3 -B tests/interop/witness/dns.py GUIDE WORK
 
-Their settings are the code blocks of GUIDE. Requests flow through nginx and HAProxy all the time, while the service gets
-an instance, loses one to a maintenance, and while the node is killed and started again. No request may fail.
+Their settings are the code blocks of GUIDE. Requests flow through nginx and HAProxy all the time, while the service
+gets an instance, loses one to a maintenance, and while the node is killed and started again. No request may fail.
 
-If $NGINX_WITH_SRV names an nginx from 1.27.3 on, that one takes part too. $INTEROP_NACRE is the server, and PYTHONPATH must
-contain tests/upgrade.
+If $NGINX_WITH_SRV names an nginx from 1.27.3 on, that one takes part too. $INTEROP_NACRE is the server, and PYTHONPATH
+must contain tests/upgrade.
 """
 
 import http.client

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 
-use super::message::{Carrier, Responder};
 use crate::api::dns::{Naming, name_of};
+use crate::dns::message::{Carrier, Responder};
 use crate::http::world::World;
+use crate::model::fault::Fault;
 use crate::model::fixtures::{self, instance_row};
 use crate::model::settings::Switches;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
@@ -283,5 +284,9 @@ fn a_node_that_serves_no_lists_stays_silent() {
     for (status, expected) in [("DOWN", true), ("WRITE_ONLY", true), ("READ_ONLY", false), ("UP", false)] {
         dns.world.set_switches(Switches { overridden_server_status: Some(status.into()), ..Switches::default() });
         assert_eq!(is_silent(&dns), [expected; 2], "{status}");
+    }
+    for (fault, expected) in [(Fault::Hang, true), (Fault::Cut, true), (Fault::None, false)] {
+        dns.world.app.faults.set(fault);
+        assert_eq!(is_silent(&dns), [expected; 2], "{fault:?}");
     }
 }
