@@ -98,7 +98,7 @@ impl Responder {
             Found::Zone | Found::Nothing => Sections::default(),
             Found::Records(records) => choose(records, question.query_type(), room(query, question, carrier)),
         };
-        // The flag asks for a retry over TCP. On an answer that has come that way, it makes nginx drop all records.
+        // The flag asks for a retry over TCP, so over TCP it could only make a client discard the records that fit.
         sections.is_truncated &= carrier == Carrier::Udp;
         let is_empty = sections.answers.is_empty() && !sections.is_truncated;
         if is_empty {
@@ -109,8 +109,8 @@ impl Responder {
     }
 }
 
-/// Returns the query, which has one question. Otherwise, the error has its header with the code for the refusal. An answer
-/// gets none, or two servers could keep each other busy.
+/// Decodes a query with one question. For any other message, the error is the refusal to send, or `None` for silence.
+/// A response is never answered, because two servers could keep each other busy that way.
 fn decode(bytes: &[u8]) -> Result<Message, Option<Box<Message>>> {
     let Ok(Header { metadata, counts }) = Header::from_bytes(bytes) else { return Err(None) };
     let refusal = |code| Some(Box::new(Message::error_msg(metadata.id, metadata.op_code, code)));

@@ -19,6 +19,7 @@ pub(super) async fn converse(responder: Arc<Responder>, stream: Stream, conn: Ar
 }
 
 async fn answer_all(responder: &Responder, stream: Stream, conn: &Conn) -> io::Result<()> {
+    // Behind a trusted proxy, the asker is the client that the proxy has named.
     let from = conn.origin().caller().address().unwrap_or(conn.peer().ip()).to_canonical();
     let mut stream = BufReader::with_capacity(MAX_DATAGRAM_BYTES.into(), stream);
     loop {
@@ -38,7 +39,7 @@ async fn answer_all(responder: &Responder, stream: Stream, conn: &Conn) -> io::R
             stream.write_all(&answer).await?;
         }
         conn.enter(Phase::Idle);
-        // Queries that wait in the buffer are read without a pause for the other connections.
+        // Reading from the buffer never yields, so a long pipeline of queries would hold up the other connections.
         tokio::task::coop::consume_budget().await;
     }
 }

@@ -51,6 +51,7 @@ impl DnsServer {
     ) -> Result<Self> {
         let failed = |error: io::Error| Error::Setup(format!("the server for DNS can't start: {error}"));
         let DnsSockets { udp, tcp, max_connections } = sockets;
+        // The runtime runs TCP on the thread below, and only starts one thread of its own, for UDP.
         let runtime = Builder::new_current_thread().enable_all().thread_name("dns-udp").build().map_err(failed)?;
         let datagrams = Datagrams::new(udp).map_err(failed)?;
         let listener = {

@@ -16,7 +16,7 @@ use crate::model::status::ServerStatus;
 use crate::net::proxy::Caller;
 use crate::settings::dns::NETWORKS_KEY;
 
-/// Admits a query from `ip` if that may ask, and if a client library would now get its lists from this node.
+/// Admits a query if its sender `ip` may ask, and if a client library would now get its lists from this node.
 pub(crate) fn admit(app: &App, ip: IpAddr) -> Result<Admitted, Denial> {
     if !may_ask(app, ip) {
         app.dns.refusals.warn(app, format!("DNS refuses {ip}; {NETWORKS_KEY} names the networks that may ask"));
