@@ -9,10 +9,14 @@
 //!                                                                 -> no -> rotate -> write -> verify -> rename -> rotate
 //! ```
 //!
-//! The rounds run on a thread of their own, for which nothing waits. So a disk that hangs only makes the backup overdue.
-//! A node removes nothing but backups of its own `series`, and only after it has verified a later one.
+//! The committer notes when a change that no client repeats has come, and the `schedule` then adds an *interim* round to
+//! the regular ones. So does an orderly stop. Interim backups are rotated among themselves.
+//!
+//! The rounds run on a thread of their own, for which only a stop waits, and briefly. So a disk that hangs only makes the
+//! backup overdue. A node removes nothing but backups of its own `series`, and only after it has verified a later one.
 
 mod round;
+mod schedule;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -21,24 +25,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::Builder;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::commit::{Commit, date_ms};
 use crate::consensus::lacks_agreed_data;
 use crate::error::{Error, Result};
+use crate::model::Row;
 use crate::model::clock::AwakeClock;
 pub(crate) use crate::store::tools::Export;
 use round::Rounds;
+use schedule::{Outcome, Round, Schedule};
 pub(crate) use series::{OtherSeries, name_of_download};
 
-/// A failed round is repeated after this many ms, unless the interval is shorter.
-const RETRY_MS: u64 = 60_000;
-/// A backup is overdue when it is late by a whole interval, within these bounds in ms.
-const PATIENCE_MS: (u64, u64) = (30_000, 3_600_000);
-/// The pause between two checks that the data folder still has the file of the series.
-const LOOK_PAUSE: Duration = Duration::from_secs(1);
+/// The pause between two checks for changes, and that the data folder still has the file of the series.
+const LOOK_MS: u64 = 1_000;
+/// A stop waits this many ms for its backup. Docker kills a container after 10 s, and the store has yet to be closed.
+const STOP_MS: u64 = 5_000;
 
 /// The settings of the timer.
 #[derive(Debug, Clone)]
@@ -46,7 +50,8 @@ pub(crate) struct Options {
     pub(crate) dir: PathBuf,
     /// `None` if the node stores nothing.
     pub(crate) data_dir: Option<PathBuf>,
-    pub(crate) every_ms: u64,
+    /// `None` unless the user has set the interval.
+    pub(crate) every_ms: Option<u64>,
     pub(crate) keep: usize,
 }
 
@@ -63,19 +68,27 @@ pub(crate) struct Report {
     pub(crate) failures: u64,
     /// Why the last round has failed.
     failure: Option<String>,
-    /// When the next round is due, on the clock for heartbeats.
-    due_ms: u64,
+    schedule: Schedule,
+    /// When the oldest unsaved change has come that the timer has taken from the committer, on the `AwakeClock`.
+    unsaved_ms: Option<u64>,
 }
 
 /// The timer of a node that has a folder for backups.
 pub(crate) struct Timer {
     pub(crate) options: Options,
+    commit: Commit,
     clock: AwakeClock,
     report: Mutex<Report>,
 }
 
 /// No round begins after this has been dropped.
-pub(crate) type Running = Sender<()>;
+pub(crate) struct Running {
+    timer: Arc<Timer>,
+    /// A message asks for a last round.
+    last_round: Sender<()>,
+    /// This is disconnected when the thread has ended.
+    ended: Receiver<()>,
+}
 
 /// Returns all data of the node, with the key of the tokens in `key_dir`. This blocks until the committer has time.
 ///
@@ -89,82 +102,155 @@ pub(crate) fn take(commit: &Commit, is_member: bool, key_dir: Option<&Path>) -> 
     Ok(Export::of_node(rows, is_member, key_dir))
 }
 
+impl Running {
+    /// Ends the rounds. Unsaved changes get a backup first, if that is quick. The committer must still run.
+    pub(crate) fn stop(self) {
+        if self.timer.unsaved_for_ms().is_none() {
+            return;
+        }
+        let is_quick = self.timer.report().schedule.took_ms < STOP_MS;
+        if is_quick && self.last_round.send(()).is_ok() {
+            // Whether the thread has ended or not, the timer knows what has been saved.
+            let _ = self.ended.recv_timeout(Duration::from_millis(STOP_MS));
+        }
+        if self.timer.unsaved_for_ms().is_some() {
+            tracing::warn!("the last changes get their backup after the next start");
+        }
+    }
+}
+
 impl Timer {
-    pub(crate) fn new(options: Options, clock: AwakeClock) -> Arc<Self> {
-        let report = Mutex::new(Report { due_ms: clock.now_ms(), ..Report::default() });
-        Arc::new(Self { options, clock, report })
+    pub(crate) fn new(options: Options, commit: Commit, clock: AwakeClock) -> Arc<Self> {
+        let schedule = Schedule::new(options.every_ms, clock.now_ms(), clock.now_ms());
+        Arc::new(Self { options, commit, clock, report: Mutex::new(Report { schedule, ..Report::default() }) })
     }
 
-    /// Starts the rounds. A node whose store `is_new` has its first one after a whole interval.
-    pub(crate) fn start(self: Arc<Self>, commit: Commit, is_member: bool, is_new: bool) -> Result<Running> {
-        let (running, stop) = channel();
-        let thread = Builder::new().name("backup".into()).spawn(move || self.run(&commit, is_member, is_new, &stop));
-        thread.map(|_| running).map_err(|error| Error::Setup(format!("the thread for backups can't start: {error}")))
+    /// Starts the rounds. A node whose store `is_new` has its first regular one after a whole interval. `agreed_rows`
+    /// is called once, to find out whether the last run has left unsaved changes.
+    pub(crate) fn start(
+        self: Arc<Self>,
+        is_member: bool,
+        is_new: bool,
+        agreed_rows: impl FnOnce() -> Vec<Row> + Send + 'static,
+    ) -> Result<Running> {
+        let (last_round, stop) = channel();
+        let (alive, ended) = channel();
+        let timer = self.clone();
+        let run = move || {
+            let _alive: Sender<()> = alive;
+            let mut rounds = Rounds::new(&self.options, self.commit.budget(), is_new.then(date_ms));
+            self.begin(&mut rounds, agreed_rows());
+            self.run(&mut rounds, is_member, &stop);
+        };
+        let thread = Builder::new().name("backup".into()).spawn(run);
+        thread.map_err(|error| Error::Setup(format!("the thread for backups can't start: {error}")))?;
+        Ok(Running { timer, last_round, ended })
     }
 
     pub(crate) fn report(&self) -> Report {
         self.report.lock().clone()
     }
 
+    /// Returns when the oldest lasting change has come that no backup has. The caller holds the lock of the `report`.
+    fn unsaved_ms(&self, report: &Report) -> Option<u64> {
+        report.unsaved_ms.into_iter().chain(self.commit.status().lasting_change_ms()).min()
+    }
+
+    /// Returns the age of the oldest lasting change that no backup has.
+    pub(crate) fn unsaved_for_ms(&self) -> Option<u64> {
+        let unsaved_ms = self.unsaved_ms(&self.report.lock())?;
+        Some(self.clock.now_ms().saturating_sub(unsaved_ms))
+    }
+
     /// Returns in how many ms the next round is due.
     pub(crate) fn due_in_ms(&self) -> u64 {
-        self.report.lock().due_ms.saturating_sub(self.clock.now_ms())
+        let report = self.report.lock();
+        report.schedule.next_ms(self.unsaved_ms(&report)).saturating_sub(self.clock.now_ms())
     }
 
     /// Returns what is wrong, if the last round has failed or the next one is overdue.
     pub(crate) fn trouble(&self) -> Option<String> {
-        let (Report { failure, due_ms, .. }, dir) = (self.report(), self.options.dir.display());
-        let is_overdue = self.clock.now_ms() > due_ms + self.options.every_ms.clamp(PATIENCE_MS.0, PATIENCE_MS.1);
-        let failed = failure.map(|why| format!("the backup to {dir} has failed: {why}"));
+        let report = self.report.lock();
+        let dir = self.options.dir.display();
+        let is_overdue = report.schedule.is_overdue(self.unsaved_ms(&report), self.clock.now_ms());
+        let failed = report.failure.as_ref().map(|why| format!("the backup to {dir} has failed: {why}"));
         failed.or_else(|| is_overdue.then(|| format!("the backup to {dir} is overdue")))
     }
 
-    fn run(&self, commit: &Commit, is_member: bool, is_new: bool, stop: &Receiver<()>) {
-        let (every_ms, retry_ms) = (self.options.every_ms, self.options.every_ms.min(RETRY_MS));
-        let mut rounds = Rounds::new(&self.options, commit.budget(), is_new.then(date_ms));
-        let mut outcome = rounds.begin(date_ms()).map(Some);
+    /// Checks the folder, and plans the first rounds.
+    fn begin(&self, rounds: &mut Rounds<'_>, agreed_rows: Vec<Row>) {
+        let wait_ms = rounds.begin(date_ms());
+        let agreed = Export::of_node(agreed_rows, false, self.options.data_dir.as_deref());
+        let lacks_changes = rounds.lacks_lasting_data(&agreed);
+        let now_ms = self.clock.now_ms();
+        let mut report = self.report.lock();
+        if lacks_changes {
+            // Nobody has noted when these changes came, so they count from the earliest moment at which they could.
+            let age_ms = rounds.checked_ms().map_or(0, |checked_ms| date_ms().saturating_sub(checked_ms));
+            report.unsaved_ms = Some(now_ms.saturating_sub(age_ms));
+        }
+        match wait_ms {
+            Ok(wait_ms) => report.schedule = Schedule::new(self.options.every_ms, now_ms, now_ms + wait_ms),
+            Err(why) => self.note(&mut report, Outcome::Failed(why), now_ms),
+        }
+        report.show(rounds);
+    }
+
+    fn run(&self, rounds: &mut Rounds<'_>, is_member: bool, stop: &Receiver<()>) {
         loop {
-            self.publish(&rounds, &outcome);
-            let wait = Duration::from_millis(outcome.ok().flatten().unwrap_or(retry_ms));
-            let waiting = Instant::now();
-            loop {
-                if stop.recv_timeout(wait.saturating_sub(waiting.elapsed()).min(LOOK_PAUSE))
-                    != Err(RecvTimeoutError::Timeout)
-                {
-                    return;
-                }
-                if waiting.elapsed() >= wait {
-                    break;
-                }
-                rounds.keep_saved();
+            match stop.recv_timeout(Duration::from_millis(self.due_in_ms().min(LOOK_MS))) {
+                Ok(()) => return self.run_round(rounds, is_member),
+                Err(RecvTimeoutError::Disconnected) => return,
+                Err(RecvTimeoutError::Timeout) if self.due_in_ms() == 0 => self.run_round(rounds, is_member),
+                Err(RecvTimeoutError::Timeout) => rounds.keep_saved(),
             }
-            let began = Instant::now();
-            outcome = match take(commit, is_member, self.options.data_dir.as_deref()) {
-                // This passes by itself. If it doesn't, the backup becomes overdue.
-                Err(_) => Ok(None),
-                Ok(export) => rounds.run(&export, date_ms()).map(|()| {
-                    // Slow rounds must not follow each other without a pause.
-                    Some(every_ms.saturating_sub(began.elapsed().as_millis() as u64).max(every_ms / 2))
-                }),
-            };
         }
     }
 
-    /// Notes the `outcome` of a round: the ms until the next one, nothing if it was put off, or why it has failed.
-    fn publish(&self, rounds: &Rounds<'_>, outcome: &Result<Option<u64>, String>) {
-        let mut report = self.report();
-        (report.latest, report.kept, report.checked_ms) = (rounds.latest(), rounds.kept(), rounds.checked_ms());
-        report.idle_series = rounds.idle_series().to_vec();
+    fn run_round(&self, rounds: &mut Rounds<'_>, is_member: bool) {
+        let began_ms = self.clock.now_ms();
+        let round = self.take_changes(began_ms);
+        let outcome = match take(&self.commit, is_member, self.options.data_dir.as_deref()) {
+            // This passes by itself. If it doesn't, the backup becomes overdue.
+            Err(_) => Outcome::PutOff,
+            Ok(export) => rounds.run(round, &export, date_ms()).map_or_else(Outcome::Failed, |()| Outcome::Done),
+        };
+        let mut report = self.report.lock();
+        self.note(&mut report, outcome, began_ms);
+        report.show(rounds);
+    }
+
+    /// Takes over what the committer has noted, and returns the kind of the round that begins now. This comes before the
+    /// rows are listed, so the committer notes anew each change that they lack.
+    fn take_changes(&self, now_ms: u64) -> Round {
+        let mut report = self.report.lock();
+        report.unsaved_ms = report.unsaved_ms.into_iter().chain(self.commit.status().take_lasting_change_ms()).min();
+        report.schedule.round(now_ms)
+    }
+
+    fn note(&self, report: &mut Report, outcome: Outcome, began_ms: u64) {
+        report.schedule.note(&outcome, began_ms, self.clock.now_ms());
         match outcome {
-            Ok(Some(wait_ms)) => (report.failure, report.due_ms) = (None, self.clock.now_ms() + wait_ms),
-            Ok(None) => {}
-            Err(why) => {
+            Outcome::Done => {
+                report.failure = None;
+                report.unsaved_ms = None;
+            }
+            Outcome::PutOff => {}
+            Outcome::Failed(why) => {
                 report.failures += 1;
                 if report.failure.replace(why.clone()).is_none() {
                     tracing::error!(folder = %self.options.dir.display(), "the backup has failed, and is tried again: {why}");
                 }
             }
         }
-        *self.report.lock() = report;
+    }
+}
+
+impl Report {
+    fn show(&mut self, rounds: &Rounds<'_>) {
+        self.latest = rounds.latest();
+        self.kept = rounds.kept();
+        self.checked_ms = rounds.checked_ms();
+        self.idle_series = rounds.idle_series().to_vec();
     }
 }

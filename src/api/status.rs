@@ -4,13 +4,13 @@
 
 use super::incidents::{self, Form};
 use super::inventory::name_of;
-use super::{Admitted, App, configurations, current, journal, maintenances, members, room, services};
+use super::{Admitted, App, backups, configurations, current, journal, maintenances, members, room, services};
 use crate::alarms::Node as _;
 use crate::auth::access::{Action, Names, READ};
 use crate::model::journal::{Kind, Subject};
 use crate::model::release;
 use crate::model::status::ServerStatus;
-use crate::wire::inventory::{Counts, Incident, Member, NodeAlert, Start, Status};
+use crate::wire::inventory::{Backups, Counts, Incident, Member, NodeAlert, Start, Status};
 use crate::wire::member::state_word;
 
 /// Returns the status. Its counts, incidents and maintenances are those that the caller may read, in one `namespace` or
@@ -30,6 +30,10 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
         incidents: open_incidents(app, admitted, namespace),
         node_alerts: node_alerts(app, admitted),
         maintenances: maintenances::list(app, admitted, namespace),
+        backups: backups::timer(app).map(|timer| Backups {
+            latest_ms: timer.report().latest.map(|(date_ms, _)| date_ms),
+            unsaved_for_ms: timer.unsaved_for_ms(),
+        }),
     }
 }
 

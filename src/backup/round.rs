@@ -12,6 +12,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use super::schedule::{Round, interval_ms};
 use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
 use crate::os::files::{Identity, Space, uncache};
@@ -33,6 +34,8 @@ pub(super) struct Rounds<'a> {
     options: &'a Options,
     budget: &'a DiskBudget,
     series: Series,
+    /// Whether this run has begun with a new store.
+    is_new: bool,
     /// Whether the data folder lacks the latest state of the series.
     is_unsaved: bool,
     /// The backups of the series at the last look, the oldest first.
@@ -53,6 +56,7 @@ impl<'a> Rounds<'a> {
             options,
             budget,
             series,
+            is_new: created_ms.is_some(),
             is_unsaved: false,
             backups: Vec::new(),
             mount: None,
@@ -73,36 +77,71 @@ impl<'a> Rounds<'a> {
         &self.idle
     }
 
+    /// Returns the last date at which the latest backup had all data.
     pub(super) fn checked_ms(&self) -> Option<u64> {
-        self.series.checked_ms.filter(|_| !self.backups.is_empty())
+        self.series.checked_ms.max(Some(self.backups.last()?.date_ms))
     }
 
-    /// Checks the folder at the start, and returns the ms until the first round. The interval goes on across restarts,
-    /// so frequent ones neither prevent backups nor rotate them away.
+    /// Checks the folder at the start, and returns the ms until the first regular round. The interval goes on across
+    /// restarts, so frequent ones neither prevent backups nor rotate them away.
     pub(super) fn begin(&mut self, now_ms: u64) -> Result<u64, String> {
         self.save();
         self.look()?;
         if self.is_on_data_disk() {
             tracing::warn!(folder = %self.options.dir.display(), "nacre.backup.dir is on the same disk as the data, so one failure can take both");
         }
-        let has_lost_last = self.backups.last().map_or(0, |latest| latest.number) != self.series.number;
-        let passed_ms = self.series.checked_ms.filter(|_| !has_lost_last).and_then(|ms| now_ms.checked_sub(ms));
-        Ok(passed_ms.map_or(0, |passed_ms| self.options.every_ms.saturating_sub(passed_ms)))
+        if self.last_begun().is_none() && !self.is_new {
+            return Ok(0);
+        }
+        let passed_ms = self.series.checked_ms.and_then(|ms| now_ms.checked_sub(ms));
+        Ok(passed_ms.map_or(0, |passed_ms| interval_ms(self.options.every_ms).saturating_sub(passed_ms)))
     }
 
-    /// Sees to it that the latest backup has the data of `export`, and then removes the outdated ones.
-    pub(super) fn run(&mut self, export: &Export, now_ms: u64) -> Result<(), String> {
+    /// Returns the backup that the series has begun last, unless that has failed or is gone.
+    fn last_begun(&self) -> Option<Backup> {
+        self.backups.last().copied().filter(|latest| latest.number == self.series.number)
+    }
+
+    /// Whether `export` has lasting data that differ from those of the latest backup.
+    pub(super) fn lacks_lasting_data(&self, export: &Export) -> bool {
+        match self.last_begun() {
+            Some(_) => export.lasting_digest() != self.series.lasting_digest,
+            None => self.series.number > 0 || export.has_lasting_data(),
+        }
+    }
+
+    /// Sees to it that the latest backup has the data of `export`, and then removes the outdated ones. An interim round
+    /// only cares for the lasting data.
+    pub(super) fn run(&mut self, round: Round, export: &Export, now_ms: u64) -> Result<(), String> {
         self.look()?;
+        if round == Round::Interim && !self.lacks_lasting_data(export) {
+            return self.remove_outdated();
+        }
         let digest = export.digest();
+        // The first backup of a series stands for its first interval.
+        let is_interim = round == Round::Interim && self.backups.iter().any(|backup| !backup.is_interim);
         // An empty backup of a node on the wrong volume would look like the one to restore.
         let has_never_had_data = export.is_empty() && self.series.number == 0;
-        if !has_never_had_data && !self.has_sound(&digest) {
+        if self.has_sound(&digest) {
+            // A series of 0.7.0 lacks this digest.
+            self.series.lasting_digest = export.lasting_digest();
+        } else if !has_never_had_data {
             self.make_room()?;
-            self.add(export, digest, now_ms).map_err(|error| error.to_string())?;
+            self.add(export, digest, is_interim, now_ms).map_err(|error| error.to_string())?;
+        }
+        if !is_interim {
+            self.keep_latest_as_regular(now_ms);
+        }
+        self.remove_outdated()
+    }
+
+    fn keep_latest_as_regular(&mut self, now_ms: u64) {
+        if let Some(latest) = self.backups.last_mut() {
+            latest.is_interim = false;
+            self.series.interims.remove(&latest.number);
         }
         self.series.checked_ms = Some(now_ms);
         self.save();
-        self.remove_outdated()
     }
 
     /// Removes the backups beyond the settings before a write, which may need their room. There are only such backups
@@ -209,8 +248,7 @@ impl<'a> Rounds<'a> {
 
     /// Whether the latest backup has the data with this digest, and would still import.
     fn has_sound(&mut self, digest: &str) -> bool {
-        let latest = self.backups.last().filter(|latest| latest.number == self.series.number);
-        latest.copied().is_some_and(|latest| self.series.digest == digest && self.check(latest))
+        self.last_begun().is_some_and(|latest| self.series.digest == digest && self.check(latest))
     }
 
     /// Whether a backup would still import. If it has been damaged, it is renamed, so that it takes the place of no sound
@@ -224,13 +262,17 @@ impl<'a> Rounds<'a> {
         false
     }
 
-    fn add(&mut self, export: &Export, digest: String, date_ms: u64) -> io::Result<()> {
+    fn add(&mut self, export: &Export, digest: String, is_interim: bool, date_ms: u64) -> io::Result<()> {
         let (began, bytes) = (Instant::now(), export.size()?);
         self.check_room(bytes)?;
         // The number is noted first, so that the next start knows the file as its own.
-        (self.series.number, self.series.digest) = (self.series.number + 1, digest);
+        let backup = Backup { number: self.series.number + 1, date_ms, bytes, is_interim };
+        self.series.number = backup.number;
+        self.series.digest = digest;
+        self.series.lasting_digest = export.lasting_digest();
+        let interims = self.backups.iter().chain([&backup]).filter(|backup| backup.is_interim);
+        self.series.interims = interims.map(|backup| backup.number).collect();
         self.save();
-        let backup = Backup { number: self.series.number, date_ms, bytes };
         let draft = self.options.dir.join([UNFINISHED.0, &self.series.name(backup), UNFINISHED.1].concat());
         let (file, path) = (self.create(&draft)?, self.path(backup));
         let written = self.fill(file, export).and_then(|()| verify(&draft)).and_then(|()| names::rename(&draft, &path));
@@ -239,7 +281,7 @@ impl<'a> Rounds<'a> {
         sync_folder(&self.options.dir)?;
         self.backups.push(backup);
         let time_ms = began.elapsed().as_millis() as u64;
-        tracing::info!(file = %path.display(), bytes, time_ms, "a backup has been written and verified");
+        tracing::info!(file = %path.display(), bytes, time_ms, is_interim, "a backup has been written and verified");
         Ok(())
     }
 

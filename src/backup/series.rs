@@ -36,6 +36,8 @@ use crate::store::utc;
 /// neither a downtime nor a jump of the clock uses them up.
 const DAYS: usize = 30;
 const DAY_MS: u64 = 86_400_000;
+/// This many interim backups are kept.
+const INTERIMS: usize = 5;
 /// A data folder remembers this many paused series.
 const MAX_PAUSED: usize = 8;
 
@@ -52,6 +54,12 @@ pub(super) struct Series {
     /// The number of the last backup that was begun, and the digest of its data. The first one has the number 1.
     pub(super) number: u64,
     pub(super) digest: String,
+    /// The digest of only those data that no client repeats.
+    #[serde(default)]
+    pub(super) lasting_digest: String,
+    /// The numbers of the interim backups. All others are regular ones.
+    #[serde(default)]
+    pub(super) interims: BTreeSet<u64>,
     /// The date from which the interval counts, in Unix ms.
     pub(super) checked_ms: Option<u64>,
     /// The earlier series of this data folder whose files were missing, the latest first.
@@ -76,6 +84,7 @@ pub(super) struct Backup {
     pub(super) number: u64,
     pub(super) date_ms: u64,
     pub(super) bytes: u64,
+    pub(super) is_interim: bool,
 }
 
 /// Returns the name of a backup that belongs to no series.
@@ -87,13 +96,13 @@ fn name(id: u64, backup: Backup) -> String {
     format!("nacre-{}-{id:012x}-{:06}.jsonl", utc(backup.date_ms), backup.number)
 }
 
-/// Returns the series and the backup that have exactly this name. The size is unknown.
+/// Returns the series and the backup that have exactly this name. Its size and its kind are unknown.
 fn parse(file_name: &str) -> Option<(u64, Backup)> {
     let mut parts = file_name.strip_suffix(".jsonl")?.split('-');
     let date = DateTime::strptime("%Y%m%dT%H%M%SZ", parts.nth(1)?).ok()?;
     let date_ms = u64::try_from(TimeZone::UTC.to_timestamp(date).ok()?.as_millisecond()).ok()?;
     let id = u64::from_str_radix(parts.next()?, 16).ok()?;
-    let backup = Backup { number: parts.next()?.parse().ok()?, date_ms, bytes: 0 };
+    let backup = Backup { number: parts.next()?.parse().ok()?, date_ms, bytes: 0, is_interim: false };
     (name(id, backup) == file_name).then_some((id, backup))
 }
 
@@ -133,7 +142,8 @@ impl Series {
 
     /// Returns the backup of this series that has exactly this name. Its size is unknown.
     pub(super) fn parse(&self, name: &str) -> Option<Backup> {
-        parse(name).filter(|(id, _)| *id == self.id).map(|(_, backup)| backup)
+        let (_, backup) = parse(name).filter(|(id, _)| *id == self.id)?;
+        Some(Backup { is_interim: self.interims.contains(&backup.number), ..backup })
     }
 
     /// Whether one of the `files` is a backup of this series, even if it has got another ending, as by `gzip`.
@@ -188,18 +198,21 @@ impl Series {
     }
 }
 
-/// Returns those of the ordered `backups` that are neither among the last `keep` nor the last of a recent day.
+/// Returns those of the ordered `backups` that are not kept. A regular one stays if it is among the last `keep` regular
+/// ones or the last of a recent day, and an interim one if it is among the last [`INTERIMS`] of its kind.
 pub(super) fn outdated(backups: &[Backup], keep: usize) -> Vec<Backup> {
-    let (mut outdated, mut days, mut next_day) = (Vec::new(), BTreeSet::new(), None);
-    for (age, backup) in backups.iter().rev().enumerate() {
+    let (interims, regular): (Vec<Backup>, Vec<Backup>) = backups.iter().rev().partition(|backup| backup.is_interim);
+    let mut outdated: Vec<Backup> = interims.into_iter().skip(INTERIMS).collect();
+    let (mut days, mut next_day) = (BTreeSet::new(), None);
+    for (age, backup) in regular.into_iter().enumerate() {
         let day = backup.date_ms / DAY_MS;
         days.insert(day);
         // After the clock was set back, a date comes twice, and each of the two days has its last backup.
         let ends_day = next_day.replace(day) != Some(day);
         if age >= keep && !(ends_day && days.len() <= DAYS + 1) {
-            outdated.push(*backup);
+            outdated.push(backup);
         }
     }
-    outdated.reverse();
+    outdated.sort_unstable();
     outdated
 }

@@ -4,9 +4,9 @@ use std::fs;
 
 use super::series::{Backup, outdated};
 use super::*;
-use crate::model::Row;
 use crate::model::fixtures::{role_row, setting_row};
 use crate::model::settings::{Setting, SettingKey};
+use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::os::files::change_time;
 use crate::store::budget::DiskBudget;
 use crate::store::datadir::layout::{BACKUP_MARK, BACKUP_SERIES};
@@ -18,7 +18,7 @@ const MIDNIGHT: u64 = 20_000 * DAY;
 
 fn options(home: &Path, data: &str) -> Options {
     fs::create_dir_all(home.join(data)).unwrap();
-    Options { dir: home.join("backups"), data_dir: Some(home.join(data)), every_ms: HOUR, keep: 2 }
+    Options { dir: home.join("backups"), data_dir: Some(home.join(data)), every_ms: None, keep: 2 }
 }
 
 /// Starts anew and runs one round on the data with this `version`.
@@ -27,12 +27,22 @@ fn round(options: &Options, version: u64) -> Result<(), String> {
 }
 
 fn run(options: &Options, rows: Vec<Row>, now_ms: u64) -> Result<(), String> {
-    Rounds::new(options, &DiskBudget::default(), None).run(&Export::of_node(rows, false, None), now_ms)
+    Rounds::new(options, &DiskBudget::default(), None).run(Round::Regular, &export(rows), now_ms)
+}
+
+/// Like [`round`], but an interim one.
+fn interim(options: &Options, version: u64) {
+    let (export, budget) = (export(vec![role_row("u", version)]), DiskBudget::default());
+    Rounds::new(options, &budget, None).run(Round::Interim, &export, MIDNIGHT + version * 1_000).unwrap();
+}
+
+fn export(rows: Vec<Row>) -> Export {
+    Export::of_node(rows, false, None)
 }
 
 /// Returns a stored service. A backup that has this row twice can't be imported.
 fn service_row() -> Row {
-    Row::Service(crate::model::ServiceKey::new("n", "g@@s"), Some(Arc::default()))
+    Row::Service(ServiceKey::new("n", "g@@s"), Some(Arc::default()))
 }
 
 fn files(options: &Options) -> Vec<PathBuf> {
@@ -51,7 +61,7 @@ fn versions(options: &Options) -> Vec<u64> {
 fn kept(dates: impl IntoIterator<Item = u64>, keep: usize) -> Vec<u64> {
     let mut backups = Vec::new();
     for (date_ms, number) in dates.into_iter().zip(1..) {
-        backups.push(Backup { number, date_ms, bytes: 0 });
+        backups.push(Backup { number, date_ms, bytes: 0, is_interim: false });
         let gone = outdated(&backups, keep);
         backups.retain(|backup| !gone.contains(backup));
     }
@@ -222,7 +232,7 @@ fn the_interval_goes_on_across_restarts() {
     let wait = |options, created_ms, now_ms| Rounds::new(options, &budget, created_ms).begin(now_ms).unwrap();
     assert_eq!(wait(&older, None, MIDNIGHT), 0, "data without a backup get one at once");
     assert_eq!(wait(&options, Some(MIDNIGHT), MIDNIGHT), HOUR);
-    assert_eq!(wait(&options, None, MIDNIGHT + 5), HOUR - 5);
+    assert_eq!(wait(&options, None, MIDNIGHT + 5), 0, "also if the folder was set from the first start on");
     round(&options, 1).unwrap();
     assert_eq!([MIDNIGHT + 1_005, MIDNIGHT + DAY, 0].map(|now_ms| wait(&options, None, now_ms)), [HOUR - 5, 0, 0]);
     fs::remove_dir_all(&options.dir).unwrap();
@@ -230,16 +240,55 @@ fn the_interval_goes_on_across_restarts() {
 }
 
 #[test]
-fn a_round_that_does_not_end_makes_the_backup_overdue() {
-    let (home, clock, budget) = (tempfile::tempdir().unwrap(), AwakeClock::starting_at(0), DiskBudget::default());
-    let timer = Timer::new(options(home.path(), "data"), clock.clone());
-    let rounds = Rounds::new(&timer.options, &budget, None);
-    timer.publish(&rounds, &Ok(Some(HOUR)));
-    clock.advance(2 * HOUR);
-    assert_eq!(timer.trouble(), None);
-    clock.advance(1);
-    timer.publish(&rounds, &Ok(None));
-    assert!(timer.trouble().unwrap().ends_with("backups is overdue"));
-    timer.publish(&rounds, &Ok(Some(HOUR)));
-    assert_eq!(timer.trouble(), None);
+fn five_interim_backups_stay_and_displace_no_regular_one() {
+    let home = tempfile::tempdir().unwrap();
+    let options = options(home.path(), "data");
+    (1..=8).for_each(|version| interim(&options, version));
+    assert_eq!(versions(&options), [1, 4, 5, 6, 7, 8], "the first backup is a regular one");
+    round(&options, 8).unwrap();
+    (9..=15).for_each(|version| interim(&options, version));
+    assert_eq!(versions(&options), [1, 8, 11, 12, 13, 14, 15], "a regular round has kept the current backup");
+    (16..=17).for_each(|version| round(&options, version).unwrap());
+    assert_eq!(versions(&options), [11, 12, 13, 14, 15, 16, 17]);
+}
+
+#[test]
+fn an_interim_backup_is_not_the_one_of_its_day() {
+    let backup = |number, date_ms, is_interim| Backup { number, date_ms, bytes: 0, is_interim };
+    let mut backups =
+        vec![backup(1, MIDNIGHT - HOUR, false), backup(2, MIDNIGHT - 1, true), backup(3, MIDNIGHT, false)];
+    backups.extend((4..9).map(|number| backup(number, MIDNIGHT + number, true)));
+    assert_eq!(outdated(&backups, 1), [backups[1]]);
+}
+
+#[test]
+fn interim_backups_leave_the_interval_alone() {
+    let (home, budget) = (tempfile::tempdir().unwrap(), DiskBudget::default());
+    let options = options(home.path(), "data");
+    [1, 61].into_iter().for_each(|version| interim(&options, version));
+    let mut rounds = Rounds::new(&options, &budget, None);
+    assert_eq!(rounds.begin(MIDNIGHT + 101_000), Ok(HOUR - 100_000));
+    assert_eq!(rounds.checked_ms(), Some(MIDNIGHT + 61_000));
+}
+
+#[test]
+fn only_lasting_data_need_an_interim_backup_also_after_a_restart() {
+    let instance = |ephemeral, healthy| {
+        let service = ServiceKey::new("n", "g@@s");
+        let key = InstanceKey { service, cluster: "c".into(), ip: "127.0.0.1".into(), port: 1, ephemeral };
+        Row::Instance(key, Some(Arc::new(Instance { healthy, ..Instance::default() })))
+    };
+    let (home, budget) = (tempfile::tempdir().unwrap(), DiskBudget::default());
+    let options = options(home.path(), "data");
+    let is_lacking = |rows: Vec<Row>| {
+        let mut rounds = Rounds::new(&options, &budget, None);
+        rounds.begin(MIDNIGHT).unwrap();
+        rounds.lacks_lasting_data(&export(rows))
+    };
+    assert!(!is_lacking(vec![instance(true, true)]));
+    assert!(is_lacking(vec![instance(false, true)]));
+    run(&options, vec![instance(false, true)], MIDNIGHT).unwrap();
+    assert!(!is_lacking(vec![instance(false, false), instance(true, true)]));
+    assert!(is_lacking(vec![instance(false, true), role_row("u", 1)]));
+    assert!(is_lacking(Vec::new()));
 }

@@ -7,7 +7,7 @@ use super::terminal;
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
 use crate::model::verdict::Verdict;
-use crate::wire::inventory::{Incident, Maintenance, Member, Start, Status};
+use crate::wire::inventory::{Backups, Incident, Maintenance, Member, Start, Status};
 
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
@@ -93,6 +93,7 @@ fn text(place: &str, status: &Status) -> String {
         ("Instances", vec![format!("{} usable of {}", counts.usable_instances, counts.instances)]),
         ("Configurations", vec![counts.configurations.to_string()]),
         ("Last start", start(&status.last_start)),
+        ("Backups", status.backups.iter().map(backups).collect()),
         ("Incidents", or("none", first(&status.incidents, incident))),
         ("Maintenances", or("none", first(&status.maintenances, maintenance))),
         ("Node alerts", or("none", alerts)),
@@ -132,6 +133,14 @@ fn start(start: &Start) -> Vec<String> {
         line += &format!(", {downtime}after {end}; restored {}", counted(start.restored_instances, "instance"));
     }
     [line].into_iter().chain(start.damage.iter().map(|damage| format!("the store was damaged: {damage}"))).collect()
+}
+
+fn backups(Backups { latest_ms, unsaved_for_ms }: &Backups) -> String {
+    let latest = latest_ms.map_or_else(|| "none yet".to_owned(), |ms| format!("latest at {}", terminal::time(ms)));
+    match unsaved_for_ms {
+        Some(ms) => format!("{latest}; the oldest unsaved change is {} old", span(*ms)),
+        None => format!("{latest}; no unsaved change"),
+    }
 }
 
 fn span(ms: u64) -> String {

@@ -17,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::command::{Cause, Command, Outcome, SwitchChange};
 use crate::model::fact::Stamp;
+use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::registry::{Change, Registry};
 use crate::store::{Store, StoreError};
@@ -44,6 +45,8 @@ struct Entry {
     waiter: Option<Waiter>,
     /// Whether the command must fail while the store on disk is broken.
     needs_store: bool,
+    /// Whether the command makes a change that neither a client nor the node would repeat after the loss of the disk.
+    is_lasting: bool,
     /// The log lines about changes that concern no service. They are written when the change takes effect.
     lines: Vec<logging::SettingLine>,
     deed: Deed,
@@ -109,6 +112,16 @@ fn is_for_memory(command: &Command) -> bool {
     matches!(command, Command::Switch(SwitchChange { debug: true, .. }))
 }
 
+/// Whether a command changes agreed data, apart from the health of instances and from what the node cleans up.
+fn is_lasting(command: &Command, cause: Cause, steps: &[Step]) -> bool {
+    // The history only changes by itself when it is pruned.
+    let is_history = |kind| matches!(kind, RowKind::Revisions | RowKind::TextPieces | RowKind::ChangeSets);
+    let counts = |kind: RowKind| kind.is_agreed() && !is_history(kind);
+    steps.iter().any(|step| matches!(step, Step::Row { row, .. } if counts(RowKind::of(row))))
+        && !command.is_observed()
+        && !matches!(cause, Cause::HealthRequest | Cause::Empty)
+}
+
 /// Returns `false` if a step must be dropped. That is the case if the step makes an instance unhealthy or removes it
 /// because its heartbeats stopped, but a heartbeat has just arrived.
 ///
@@ -171,6 +184,7 @@ impl Batch {
             name: status::name(&command),
             cause,
             needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(&command),
+            is_lasting: is_lasting(&command, cause, &steps),
             lines,
             deed: Deed::of(&command, author, agreed.is_some()),
             steps,
@@ -268,6 +282,9 @@ impl Batch {
                 None => {
                     if !matches!(stored, Stored::Yes) {
                         effects.unstored.extend(entry.rows().cloned());
+                    }
+                    if entry.is_lasting {
+                        status.note_lasting_change(now_ms);
                     }
                     let user = entry.deed.author.as_ref().and_then(|author| author.user.as_deref());
                     let apply = |step| apply(step, entry.cause, user, registry, now_ms);

@@ -1,4 +1,5 @@
 //! Counts the commands of the committer, and records whether it still works, for the metrics and the probes.
+//! It also notes when a change has come that needs a backup.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,6 +61,7 @@ pub struct Status {
     taken: AtomicU64,
     refused: AtomicU64,
     turns: AtomicU64,
+    lasting_change_ms: Mutex<Option<u64>>,
     /// Number of commands for each pair of a command name and a result, for example `("register", "changed")`.
     commands: Mutex<BTreeMap<(&'static str, &'static str), u64>>,
     batches: Histogram,
@@ -75,6 +77,7 @@ impl Default for Status {
             taken: AtomicU64::default(),
             refused: AtomicU64::default(),
             turns: AtomicU64::default(),
+            lasting_change_ms: Mutex::default(),
             commands: Mutex::default(),
             batches: Histogram::new(SIZES),
             waits: Histogram::new(TIMES_US),
@@ -101,6 +104,19 @@ impl Status {
 
     pub(super) fn count_turn(&self) {
         self.turns.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns when the first change that no client repeats has come since this time was last taken, on the `AwakeClock`.
+    pub(crate) fn lasting_change_ms(&self) -> Option<u64> {
+        *self.lasting_change_ms.lock()
+    }
+
+    pub(crate) fn take_lasting_change_ms(&self) -> Option<u64> {
+        self.lasting_change_ms.lock().take()
+    }
+
+    pub(super) fn note_lasting_change(&self, now_ms: u64) {
+        self.lasting_change_ms.lock().get_or_insert(now_ms);
     }
 
     /// Returns the number of commands that wait in the queue.

@@ -14,6 +14,7 @@ pub(super) fn start(config: &Config, app: &App) -> Result<Option<Running>> {
     let dir = dir.map_err(|allowed| Error::Setup(format!("nacre.backup.dir must be {allowed}")))?;
     let data_dir = super::restore::data_dir(config);
     let options = Options { dir, data_dir, every_ms: settings.every_ms, keep: settings.keep };
-    let timer = app.backups.timer.get_or_init(|| Timer::new(options, app.clock.clone())).clone();
-    timer.start(app.commit.clone(), app.has_group(), app.console.restart.report.created).map(Some)
+    let timer = app.backups.timer.get_or_init(|| Timer::new(options, app.commit.clone(), app.clock.clone())).clone();
+    let registry = app.registry.clone();
+    timer.start(app.has_group(), app.console.restart.report.created, move || registry.agreed_rows()).map(Some)
 }

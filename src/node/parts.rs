@@ -72,7 +72,6 @@ impl Parts {
         if let Some(dns) = self.dns {
             dns.stop();
         }
-        drop(self.backups);
         if let Some(driver) = self.driver {
             driver.stop();
         }
@@ -84,6 +83,9 @@ impl Parts {
         }
         if let Some(sender) = self.sender {
             sender.stop();
+        }
+        if let Some(backups) = self.backups {
+            backups.stop();
         }
         let closed = self.committer.map_or(Ok(()), |(commit, thread)| {
             commit.stop();

@@ -12,7 +12,8 @@ settings! {
     pub(crate) struct BackupSettings {
         /// The folder, relative to the home folder. If it is empty, the node makes no backups.
         pub(crate) dir: String = key("nacre.backup.dir", ""), value::text;
-        pub(crate) every_ms: u64 = key("nacre.backup.every-ms", "3600000"), whole(100, 2_592_000_000);
+        /// Without it, the node makes a backup each hour, and interim ones in between.
+        pub(crate) every_ms: Option<u64> = key("nacre.backup.every-ms", ""), value::optional(whole(100, 2_592_000_000));
         pub(crate) keep: usize = key("nacre.backup.keep", "24"), whole(1, 100_000);
     }
 }

@@ -32,6 +32,17 @@ pub(crate) struct Status {
     pub(crate) node_alerts: Vec<NodeAlert>,
     #[serde(default)]
     pub(crate) maintenances: Vec<Maintenance>,
+    /// `None` if the node makes no backups, or runs 0.7.0.
+    pub(crate) backups: Option<Backups>,
+}
+
+/// How current the automatic backups are.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Backups {
+    pub(crate) latest_ms: Option<u64>,
+    /// The age of the oldest change that no client repeats and no backup has.
+    pub(crate) unsaved_for_ms: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]

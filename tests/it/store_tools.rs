@@ -4,6 +4,7 @@ mod ages;
 mod backups;
 pub(crate) mod configurations;
 mod full_disk;
+mod interims;
 mod lost_files;
 
 use std::fs;

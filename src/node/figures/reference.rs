@@ -53,8 +53,8 @@ async fn member() -> World {
     let app = Arc::get_mut(&mut world.app).unwrap();
     let report = RestoreReport { downtime_ms: Some(1), ..RestoreReport::default() };
     app.console.restart = Restart::new(report, <_>::default(), 1);
-    let backups = backup::Options { dir: "".into(), data_dir: None, every_ms: 1, keep: 1 };
-    app.backups.timer.get_or_init(|| backup::Timer::new(backups, app.clock.clone()));
+    let backups = backup::Options { dir: "".into(), data_dir: None, every_ms: None, keep: 1 };
+    app.backups.timer.get_or_init(|| backup::Timer::new(backups, app.commit.clone(), app.clock.clone()));
     let options = Options { durability: Durability::Off, ..Options::new("") };
     let (apply, network) = (Arc::new(app.commit.clone()), Arc::new(Unplugged));
     let group = Consensus::start(Arc::default(), options, apply, app.registry.clone(), app.members.clone(), network);

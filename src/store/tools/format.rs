@@ -3,8 +3,9 @@
 //! The first line is a header, and each following line contains one row, ordered by key. The last line has the number
 //! of rows and a checksum, so that an import notices when the file was cut off or edited.
 
-use std::borrow::Borrow;
+use std::borrow::{Borrow, Cow};
 use std::io::{self, Write};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,8 @@ use sha2::{Digest, Sha256};
 
 use super::kind::{Counts, count};
 use super::line::Line;
-use crate::model::Row;
 use crate::model::kind::RowKind;
+use crate::model::{Instance, Row};
 use crate::store::codec;
 
 /// Lines are passed on as soon as they have this many bytes together.
@@ -105,10 +106,35 @@ impl Export {
         self.data().next().is_none()
     }
 
+    /// Returns the rows that no client would send again. They are those on which a cluster agrees.
+    fn lasting_data(&self) -> impl Iterator<Item = &Row> {
+        self.rows.iter().filter(|row| RowKind::of(row).is_agreed())
+    }
+
+    pub(crate) fn has_lasting_data(&self) -> bool {
+        self.lasting_data().next().is_some()
+    }
+
     /// Returns a text that is equal for two exports of the same data.
     pub(crate) fn digest(&self) -> String {
+        self.digest_of(self.data())
+    }
+
+    /// Like [`digest`](Self::digest), but ephemeral instances and the health of the others don't count.
+    pub(crate) fn lasting_digest(&self) -> String {
+        self.digest_of(self.lasting_data().map(|row| match row {
+            Row::Instance(key, Some(instance)) if !instance.healthy => {
+                let healthy = Instance { healthy: true, ..Instance::clone(instance) };
+                Cow::Owned(Row::Instance(key.clone(), Some(Arc::new(healthy))))
+            }
+            row => Cow::Borrowed(row),
+        }))
+    }
+
+    fn digest_of(&self, rows: impl Iterator<Item: Borrow<Row>>) -> String {
         let mut hash = Sha256::new_with_prefix(self.header.token_key.as_deref().unwrap_or_default());
-        for row in self.data() {
+        for row in rows {
+            let row: &Row = row.borrow();
             // The key of a piece names its content. Encoding can't fail, because the store has done it before.
             let is_piece = RowKind::of(row) == RowKind::TextPieces;
             hash.update(if is_piece { codec::encode(&row.key()) } else { codec::encode(row) }.unwrap_or_default());

@@ -18,7 +18,7 @@ fn properties(dir: &Path, keep: usize) -> String {
     format!("{OPENED}\nnacre.backup.dir={}\nnacre.backup.every-ms=100\nnacre.backup.keep={keep}\n", dir.display())
 }
 
-fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
+pub(super) fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(dir).into_iter().flatten().map(|entry| entry.expect("an entry").path());
     let mut files: Vec<_> = all.filter(|file| file.extension().is_some_and(|found| found == extension)).collect();
     files.sort();
@@ -33,7 +33,7 @@ fn backup_after(server: &Server, dir: &Path, name: &str, text: &str) -> PathBuf 
     wait_for_ok(LIMIT, "a new backup", || new().ok_or_else(|| server.log()))
 }
 
-fn restored(flags: &[&str], backup: &Path) -> Server {
+pub(super) fn restored(flags: &[&str], backup: &Path) -> Server {
     let mut server = Server::stopped(flags, |_| {});
     transfer(&server, &["import"], backup);
     server.restart();
