@@ -1,4 +1,5 @@
-//! Makes the backups of a running node: on a timer into a folder, and on request for a download.
+//! Makes the backups of a running node: on a timer into a folder, and on request for a download. `search`
+//! finds the one to restore.
 //!
 //! A backup has the format of `nacre store export`. Its rows come from the registry and not from the disk, so a node
 //! whose disk is failing still makes one. The committer lists them between two batches, which makes the backup the
@@ -17,6 +18,7 @@
 
 mod round;
 mod schedule;
+mod search;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -37,6 +39,7 @@ use crate::model::clock::AwakeClock;
 pub(crate) use crate::store::tools::Export;
 use round::Rounds;
 use schedule::{Outcome, Round, Schedule};
+pub(crate) use search::{Candidate, Found, search};
 pub(crate) use series::{OtherSeries, name_of_download};
 
 /// The pause between two checks for changes, and that the data folder still has the file of the series.

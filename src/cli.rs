@@ -21,6 +21,7 @@ mod site;
 mod status;
 pub(crate) mod store;
 mod terminal;
+mod time;
 mod usage;
 pub(crate) mod user;
 mod values;

@@ -188,6 +188,8 @@ struct Base {
     network: Network,
     config: Arc<openraft::Config>,
     dir: PathBuf,
+    /// Whether the data of the group have replaced data that this node had of its own.
+    has_replaced_rows: Arc<AtomicBool>,
 }
 
 /// The running instance of openraft. It is replaced after a failure, and when the node joins another Raft group.
@@ -249,7 +251,9 @@ impl Consensus {
         let network = Network::new(transport, members.clone(), id, Duration::from_millis(options.heartbeat_ms));
         let config = Arc::new(raft_config(&options)?);
         let outcomes = outcomes::Outcomes::default();
-        let base = Base { id, apply, outcomes, registry, raft_log, network, config, dir: options.dir.clone() };
+        let dir = options.dir.clone();
+        let base =
+            Base { id, apply, outcomes, registry, raft_log, network, config, dir, has_replaced_rows: Arc::default() };
         let running = base.run(options.rows_may_be_missing).await?;
         let (writer, writings) = mpsc::channel(WAITING);
         running.show_to(&members, &options, &mut VecDeque::new());
@@ -318,6 +322,11 @@ impl Consensus {
     /// persistent data can't be changed.
     pub(crate) fn has_leader(&self) -> bool {
         self.inner.leaderless_since.lock().is_none()
+    }
+
+    /// Returns whether this node has joined its group during this run, and has given up data of its own for that.
+    pub(crate) fn has_replaced_rows(&self) -> bool {
+        self.inner.base.has_replaced_rows.load(Ordering::Relaxed)
     }
 
     /// Returns why this node can't write its Raft log at present.

@@ -156,7 +156,7 @@
 /// | [`consensus`] | the replication of persistent instances, configurations, settings and users with Raft |
 /// | [`journal`] | what has happened: entries, and the past lists of services, in SQLite |
 /// | [`alarms`] | finds incidents of services, troubles of the node and misses of clients, and has them reported |
-/// | [`backup`] | writes, verifies and rotates the backups of a running node |
+/// | [`backup`] | writes, verifies and rotates the backups of a running node, and finds the one to restore |
 /// | [`webhook`] | sends a notification to a chat or to any other receiver |
 /// | [`wire`] | translates between Nacos' text formats and the types in `model` |
 /// | [`import`] | reads the folders, archives, SQL dumps and backups from which change sets are made |

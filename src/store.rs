@@ -24,6 +24,7 @@
 //! | `budget` | keeps the space free that the next compaction needs |
 //! | `datadir` | owns the data folder: the names of all files, and the fence around them |
 //! | `token_key` | reads and writes the generated key that signs login tokens |
+//! | `restoration` | notes that the data have come from a backup |
 //! | `codec` | turns rows into bytes and back |
 //! | `decoded` | carries rows from the thread that reads the log to the registry |
 //! | `upgrade`, `format1` | convert a folder of the first release |
@@ -49,6 +50,7 @@ mod format1;
 mod options;
 pub(crate) mod raft_log;
 mod report;
+mod restoration;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_key;
@@ -239,7 +241,7 @@ impl Store {
         found.damage.extend(old_damage);
         name_risk(&mut found.damage);
         let checkpoint = found.checkpoint.filter(|checkpoint| checkpoint.alive_ms > 0);
-        let report = RestoreReport {
+        let mut report = RestoreReport {
             bytes: totals.bytes,
             time_ms: started.elapsed().as_millis() as u64,
             skipped_rows: if found.lost.is_empty() { 0 } else { expected_rows.unwrap_or_default() },
@@ -252,6 +254,7 @@ impl Store {
             created: found.created,
             ..RestoreReport::default()
         };
+        restoration::complete(&options.dir, &mut report);
         if let Some(damage) = &report.damage {
             tracing::error!("the store was damaged: {damage}");
         }

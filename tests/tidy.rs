@@ -122,8 +122,9 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("measure::loadgen", &["client::endpoint", "grpc::payload", "outbound"]),
     ("measure::bench", &["settings::span", "grpc::payload"]),
     ("cli", &["measure", "settings", "webhook", "node", "telemetry", "store::tools"]),
+    ("cli::store", &["settings", "node", "telemetry", "backup", "store::tools"]),
     ("cli::user", &["settings", "node", "auth", "outside", "registry", "store::tools"]),
-    ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress"]),
+    ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress", "store::tools"]),
     (
         "cli::migrate",
         &["client", "settings", "wire", "registry", "store::datadir", "store::tools", "telemetry::progress"],

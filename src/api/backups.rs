@@ -12,7 +12,9 @@ use super::current::Standing;
 use crate::backup::{self, name_of_download};
 pub(crate) use crate::backup::{OtherSeries, Timer};
 use crate::commit::date_ms;
+use crate::consensus::Consensus;
 use crate::error::{Error, Result};
+use crate::model::restart::{Restoration, RestoreAction};
 
 /// Each running download keeps a list of all rows, and the texts that have been replaced since it began.
 const MAX_DOWNLOADS: usize = 4;
@@ -40,6 +42,14 @@ pub(crate) struct Download {
 
 pub(crate) fn timer(app: &App) -> Option<&Timer> {
     app.backups.timer.get().map(|timer| &**timer)
+}
+
+/// Returns the last use of a backup in the data folder.
+pub(crate) fn last_restore(app: &App) -> Option<Restoration> {
+    let mut last = app.console.restart.report.restoration.clone()?;
+    let has_joined = app.consensus.as_ref().is_some_and(Consensus::has_replaced_rows);
+    last.replaced |= has_joined && last.action == RestoreAction::Restored;
+    Some(last)
 }
 
 /// Whether a backup would have hashes of passwords, although no caller can prove to be an admin.

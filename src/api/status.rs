@@ -34,6 +34,7 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
             latest_ms: timer.report().latest.map(|(date_ms, _)| date_ms),
             unsaved_for_ms: timer.unsaved_for_ms(),
         }),
+        last_restore: backups::last_restore(app),
     }
 }
 
@@ -82,6 +83,7 @@ fn last_start(app: &App) -> Start {
     Start {
         time_ms: restart.started_ms,
         new_store: report.created,
+        from_backup: report.is_from_backup(),
         after_crash: app.has_crashed(),
         downtime_ms: report.downtime_ms,
         restored_instances: restart.restored.instances,

@@ -361,7 +361,7 @@ impl Write for Paced<'_> {
 }
 
 /// Returns the files in `dir`. A folder that doesn't exist has none.
-fn list(dir: &Path) -> io::Result<Files> {
+pub(super) fn list(dir: &Path) -> io::Result<Files> {
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Files::new()),
         entries => entries?,

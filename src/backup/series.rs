@@ -106,6 +106,11 @@ fn parse(file_name: &str) -> Option<(u64, Backup)> {
     (name(id, backup) == file_name).then_some((id, backup))
 }
 
+/// Like [`parse`], but the file may have got another ending, as by `gzip`.
+pub(super) fn parse_stem(file_name: &str) -> Option<(u64, Backup)> {
+    parse(&format!("{}.jsonl", file_name.split('.').next()?))
+}
+
 /// Returns when the empty mark in the data folder was changed. No copy can keep that time, but a remount does.
 fn mark_changed(data_dir: &Path) -> Option<(i64, i64)> {
     change_time(&data_dir.join(BACKUP_MARK))
@@ -146,10 +151,9 @@ impl Series {
         Some(Backup { is_interim: self.interims.contains(&backup.number), ..backup })
     }
 
-    /// Whether one of the `files` is a backup of this series, even if it has got another ending, as by `gzip`.
+    /// Whether one of the `files` is a backup of this series, with any ending.
     pub(super) fn is_among(&self, files: &Files) -> bool {
-        let stem = |name: &str| format!("{}.jsonl", name.split('.').next().unwrap_or_default());
-        files.keys().any(|name| self.parse(&stem(name)).is_some())
+        files.keys().any(|name| parse_stem(name).is_some_and(|(id, _)| id == self.id))
     }
 
     pub(super) fn has_paused_among(&self, files: &Files) -> bool {

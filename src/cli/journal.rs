@@ -5,7 +5,6 @@
 
 pub(crate) mod flags;
 mod source;
-mod time;
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -14,6 +13,7 @@ use jiff::ZonedDateTime;
 
 use crate::cli::journal::flags::JournalFlags;
 use crate::cli::terminal::escaped_json;
+use crate::cli::time;
 use crate::client::namespaces::Namespaces;
 use crate::error::{Error, Result, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};

@@ -21,6 +21,7 @@ use crate::os::task::erased;
 use crate::settings::flags::StartFlags;
 use crate::settings::{self, Config, Flags, Source};
 use crate::store::Progress;
+use crate::store::tools::settle_restore;
 use crate::telemetry::progress::Bar;
 use crate::telemetry::{self, Logging};
 
@@ -160,6 +161,10 @@ fn show_progress() -> impl Fn(Progress) {
 fn configure(flags: Flags, start: &StartFlags) -> Result<(Flags, Config, Logging)> {
     let flags = start.complete(flags, settings::environment())?;
     let mut config = Config::load(&flags, settings::environment())?;
+    if !flags.check_config {
+        // The checks below read the data folder. If this fails, it fails again at the start, with the right exit code.
+        let _ = settle_restore(&config.data_dir);
+    }
     node::access::complete(&mut config)?;
     node::check_members(&config)?;
     if flags.check_config {

@@ -6,6 +6,7 @@ use super::remote::{self, Remote, ServerFlags};
 use super::terminal;
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
+use crate::model::restart::Restoration;
 use crate::model::verdict::Verdict;
 use crate::wire::inventory::{Backups, Incident, Maintenance, Member, Start, Status};
 
@@ -93,6 +94,7 @@ fn text(place: &str, status: &Status) -> String {
         ("Instances", vec![format!("{} usable of {}", counts.usable_instances, counts.instances)]),
         ("Configurations", vec![counts.configurations.to_string()]),
         ("Last start", start(&status.last_start)),
+        ("Last restore", status.last_restore.iter().map(restore).collect()),
         ("Backups", status.backups.iter().map(backups).collect()),
         ("Incidents", or("none", first(&status.incidents, incident))),
         ("Maintenances", or("none", first(&status.maintenances, maintenance))),
@@ -127,12 +129,18 @@ fn start(start: &Start) -> Vec<String> {
     let mut line = terminal::time(start.time_ms);
     if start.new_store {
         line += ", without stored data";
+    } else if start.from_backup {
+        line += &format!(", from a backup; restored {}", counted(start.restored_instances, "instance"));
     } else {
         let downtime = start.downtime_ms.map(|ms| span(ms) + " ").unwrap_or_default();
         let end = if start.after_crash { "a crash or kill" } else { "a stop" };
         line += &format!(", {downtime}after {end}; restored {}", counted(start.restored_instances, "instance"));
     }
     [line].into_iter().chain(start.damage.iter().map(|damage| format!("the store was damaged: {damage}"))).collect()
+}
+
+fn restore(last: &Restoration) -> String {
+    format!("{}; {}", terminal::time(last.time_ms), last.describe(terminal::time))
 }
 
 fn backups(Backups { latest_ms, unsaved_for_ms }: &Backups) -> String {

@@ -1,9 +1,12 @@
 //! Carries out `nacre store`, which inspects, checks, backs up and moves the data of a node.
 
+mod restore;
+
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use self::restore::RestoreFlags;
 use super::exit::{FAILED, MISCONFIGURED, fail};
 use crate::error::{Error, Result};
 use crate::model::restart::MAX_DOWNTIME_MS;
@@ -25,7 +28,8 @@ Examples:
   nacre store export backup.jsonl            make a backup, with password hashes
   nacre store export - | gzip > all.gz       make a compressed one
   nacre store verify all.gz                  check a backup
-  nacre store import new-data all.gz         restore it into an empty directory
+  nacre store restore all.gz                 replace the data by it
+  nacre store restore --at -2h               or by an automatic backup
   nacre store import data nacos/data/naming  take over the data of Nacos 1.x
   nacre store compact --scratch /var/tmp     compact the files on a full disk
   nacre store go-on-alone --home /srv/nacre  continue without the other members
@@ -83,7 +87,12 @@ pub(crate) enum StoreCommand {
         #[arg(long)]
         despite_damage: bool,
     },
-    /// Restore a backup into an empty data directory
+    /// Replace the data of a stopped node by a backup
+    ///
+    /// This takes the latest sound backup, shows it, and asks. Among several series of backups it only chooses if they are
+    /// from one cluster. The old data move to a directory before-restore-DATE in the data directory.
+    Restore(RestoreFlags),
+    /// Read a backup into an empty data directory, or merge it
     ///
     /// The source can also be the directory data/naming of Nacos 1.x. The command reads everything or nothing.
     Import {
@@ -140,6 +149,7 @@ impl StoreCommand {
             | Self::Verify { data, .. }
             | Self::Compact { data }
             | Self::GoOnAlone { data } => (data, None),
+            Self::Restore(flags) => return Ok((DataFlags { dir: data_dir, home: flags.home }, None)),
             Self::Export { data, file, .. } | Self::Import { data, file, .. } => (data, file),
         };
         let has_flag = home.is_some() || data_dir.is_some();
@@ -173,7 +183,7 @@ fn find(command: &StoreCommand, data_dir: Option<PathBuf>) -> Result<(PathBuf, O
     if let Some(dir) = data.dir {
         return Ok((dir, file));
     }
-    let must_exist = data.home.is_none() && !matches!(command, StoreCommand::Import { .. });
+    let must_exist = data.home.is_none() && !matches!(command, StoreCommand::Import { .. } | StoreCommand::Restore(_));
     let dir = Config::of_home(data.home).map_err(|error| error.message().to_owned())?.data_dir;
     if must_exist && !dir.exists() {
         return Err(format!("{} doesn't exist; name the data directory with --home or --data-dir", dir.display()));
@@ -187,6 +197,10 @@ pub(super) fn command(command: &StoreCommand, data_dir: Option<PathBuf>, scratch
         Ok(paths) => paths,
         Err(text) => return fail(MISCONFIGURED, &text),
     };
+    let wish = match if let StoreCommand::Restore(flags) = command { flags.wish() } else { Ok(None) } {
+        Ok(wish) => wish,
+        Err(error) => return fail(MISCONFIGURED, error.message()),
+    };
     if let Some(scratch) = scratch
         && let Err(error) = use_scratch(scratch)
     {
@@ -198,7 +212,7 @@ pub(super) fn command(command: &StoreCommand, data_dir: Option<PathBuf>, scratch
     let bar = Bar::on_terminal();
     let job = Job { dir, progress: &|what, done, of| bar.show(what, done, of) };
     let file_owner = Owner::of(&job.dir);
-    let done = run(command, &job, file.as_deref(), scratch);
+    let done = run(command, &job, &bar, Inputs { file: file.as_deref(), scratch, wish });
     // These commands create files, also when they fail. If root has run them, the node could not read the files.
     let writes =
         matches!(command, StoreCommand::Import { .. } | StoreCommand::Compact { .. } | StoreCommand::GoOnAlone { .. });
@@ -228,13 +242,16 @@ fn use_scratch(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// What the flags name beside the data directory.
+struct Inputs<'a> {
+    file: Option<&'a Path>,
+    scratch: Option<&'a Path>,
+    wish: Option<restore::Wish>,
+}
+
 /// Runs a subcommand of `nacre store` on the store. Returns the text to print and the exit code.
-fn run(
-    command: &StoreCommand,
-    job: &Job<'_>,
-    file: Option<&Path>,
-    scratch: Option<&Path>,
-) -> Result<(String, ExitCode)> {
+fn run(command: &StoreCommand, job: &Job<'_>, bar: &Bar, inputs: Inputs<'_>) -> Result<(String, ExitCode)> {
+    let Inputs { file, scratch, wish } = inputs;
     let text = match command {
         StoreCommand::Inspect { json, .. } => {
             let found = tools::inspect(job)?;
@@ -247,6 +264,7 @@ fn run(
             return Ok((if *json { json_of(&found)? } else { found.to_string() }, code));
         }
         StoreCommand::Export { despite_damage, .. } => tools::export(job, file, *despite_damage)?.to_string(),
+        StoreCommand::Restore(flags) => restore::run(flags, wish.as_ref(), job, bar)?,
         StoreCommand::Import { merge: false, .. } => tools::import(job, file, false, MAX_DOWNTIME_MS)?.to_string(),
         StoreCommand::Import { merge: true, data, .. } => {
             tools::import(job, file, true, max_downtime_ms(data.home.as_deref(), &job.dir))?.to_string()

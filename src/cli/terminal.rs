@@ -37,6 +37,19 @@ pub(super) fn remark(text: &str) {
     let _ = writeln!(io::stderr().lock(), "nacre: {}", one_line(text));
 }
 
+/// Asks a question that only `yes` or `y` affirms.
+pub(super) fn confirm(question: &str) -> Result<bool> {
+    let _ = write!(io::stderr(), "{question} [y/N] ");
+    let mut answer = String::new();
+    match io::stdin().read_line(&mut answer) {
+        Ok(1..) => Ok(["y", "yes"].contains(&&*answer.trim().to_lowercase())),
+        Ok(0) | Err(_) => {
+            let _ = writeln!(io::stderr());
+            Err(Error::Input("nothing was changed, because nobody has answered; --yes asks no question".into()))
+        }
+    }
+}
+
 pub(super) fn json(value: &impl Serialize) -> String {
     escaped_json(&serde_json::to_string_pretty(value).unwrap_or_default()) + "\n"
 }

@@ -20,7 +20,7 @@ const GUESSES: [(&str, &str); 6] = [
         "SIGHUP reloads the settings: `kill -HUP $(cat data/lock)` in the node's home, or `systemctl reload nacre`",
     ),
     ("backup", "`nacre store export backup.jsonl` makes a backup, also while the node runs"),
-    ("restore", "`nacre store import backup.jsonl` restores a backup into an empty data directory"),
+    ("restore", "`nacre store restore` puts the latest backup in the place of a stopped node's data"),
 ];
 
 /// Leaves the flags under a heading out of `-h`, in `command` and all its subcommands.

@@ -17,6 +17,7 @@ use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use openraft::storage::{RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
@@ -133,6 +134,7 @@ pub(super) struct StateMachine {
     raft_log: AsyncRaftLog,
     applied: Applied,
     dir: PathBuf,
+    has_replaced_rows: Arc<AtomicBool>,
     /// Everything that may write to the disk for this Raft instance has a clone of this value. When all clones have
     /// been dropped, a new Raft instance may start.
     alive: Arc<()>,
@@ -194,6 +196,7 @@ impl StateMachine {
             raft_log: raft_log.clone(),
             applied,
             dir: dir.clone(),
+            has_replaced_rows: base.has_replaced_rows.clone(),
             alive,
         };
         if log_is_empty {
@@ -273,6 +276,7 @@ impl StateMachine {
     /// When a node joins a Raft group, the data of the group replace its own. This method first writes the node's own
     /// rows to a file, which an operator can import later.
     async fn keep_replaced(&self, rows: Vec<Row>) {
+        self.has_replaced_rows.store(true, Ordering::Relaxed);
         let count = rows.len();
         let file = raft_log::name_beside(&self.dir, "replaced", wall_now_ms());
         let writing = {

@@ -3,10 +3,11 @@
 use maud::{Markup, html};
 
 use super::view::View;
-use super::widgets::{Severity, duration, number, size, status};
+use super::widgets::{DATE_AND_TIME, Severity, duration, number, size, status, time};
 use super::words::{fill, words};
 use crate::api::backups::{self, OtherSeries, Timer};
 use crate::auth::access::READ_ACCOUNTS;
+use crate::model::restart::{Restoration, RestoreAction};
 
 words! {
     backups: "Backups" / "备份";
@@ -22,6 +23,13 @@ words! {
     checked: "Last verified" / "上次校验";
     next: "Next" / "下次备份";
     next_in: "in {}, if anything has changed" / "{}后（如有变更）";
+    unsaved: "Oldest unsaved change" / "最早的未备份变更";
+    last_restore: "Last restore" / "上次从备份恢复";
+    restored: "The data were restored from a backup." / "数据已从备份恢复。";
+    merged: "A backup was merged into the data." / "已将备份合并到数据中。";
+    emptied: "The data were moved aside, to restore a backup on another member." / "数据已移至一旁，以便在其他节点上恢复备份。";
+    replaced: "The data of the cluster have replaced them since." / "此后这些数据已被集群的数据替换。";
+    backup_date: "Date of the backup:" / "备份时间：";
     kept: "Kept" / "保留份数";
     folder: "Directory" / "目录";
     idle: "Older series" / "未续写的系列";
@@ -69,9 +77,27 @@ pub(super) fn draw(view: &View) -> Markup {
             }
             div.in {
                 @if let Some(trouble) = trouble { p.note.bad lang="en" { (trouble) } }
+                @if let Some(last) = backups::last_restore(&view.app) { (last_restore(view, &last)) }
                 @if let Some(timer) = timer { (facts(view, timer)) }
                 @else { p { (own.how) } pre tabindex="0" { "nacre.backup.dir=/mnt/backups/nacre" } }
             }
+        }
+    }
+}
+
+fn last_restore(view: &View, last: &Restoration) -> Markup {
+    let own = of(view);
+    html! {
+        p.long #last-restore {
+            b { (own.last_restore) } " " (time(last.time_ms, DATE_AND_TIME)) " · "
+            @match last.action {
+                RestoreAction::Restored => (own.restored),
+                RestoreAction::Merged => (own.merged),
+                RestoreAction::Emptied => (own.emptied),
+            }
+            @if last.replaced { " " (own.replaced) }
+            @if let Some(backup_ms) = last.backup_ms { " " (own.backup_date) " " (time(backup_ms, DATE_AND_TIME)) }
+            @if let Some(file) = &last.file { " " code { (file) } }
         }
     }
 }
@@ -85,6 +111,9 @@ fn facts(view: &View, timer: &Timer) -> Markup {
                 @else { (own.none) }
             }
             @if let Some(date_ms) = report.checked_ms { dt { (own.checked) } dd { (age(view, own.ago, date_ms)) } }
+            @if let Some(age_ms) = timer.unsaved_for_ms() {
+                dt { (own.unsaved) } dd #unsaved-change { (fill(own.ago, &[&duration(view.words, age_ms)])) }
+            }
             @if timer.trouble().is_none() { dt { (own.next) } dd { (fill(own.next_in, &[&duration(view.words, due_in_ms)])) } }
             dt { (own.kept) } dd { (number(report.kept)) }
             dt { (own.folder) } dd { code { (timer.options.dir.display()) } }

@@ -30,6 +30,8 @@ enum Outcome {
     FirstStart,
     /// The node had no data of its own, so it copied the data of the peer with this address.
     FromPeer(Arc<str>),
+    /// This is the first start on the data of a backup.
+    FromBackup,
     /// The store was damaged, and this number of its entries could not be read.
     Damaged(u64),
     /// The store had failed before the node stopped. Changes after this Unix time in ms are missing.
@@ -54,6 +56,9 @@ impl Outcome {
         if report.damage.is_some() {
             return Self::Damaged(report.skipped_rows);
         }
+        if report.is_from_backup() {
+            return Self::FromBackup;
+        }
         if let (Some(complete_ms), Some(alive_ms)) = (report.complete_ms, report.last_alive_ms)
             && complete_ms < alive_ms
         {
@@ -67,6 +72,7 @@ impl Outcome {
             Self::StoreOff => words.nothing_stored.to_owned(),
             Self::FirstStart => words.first_start.to_owned(),
             Self::FromPeer(peer) => fill(words.from_peer, &[peer]),
+            Self::FromBackup => words.from_backup.to_owned(),
             Self::Damaged(0) => fill(words.back_damaged, &[&downtime]),
             Self::Damaged(rows) => fill(words.back_with_losses, &[&downtime, &number(*rows)]),
             Self::Incomplete(_) => fill(words.back_incomplete, &[&downtime]),
@@ -163,6 +169,7 @@ fn explain(words: &Words, outcome: &Outcome, restart: &Restart) -> Markup {
             Outcome::StoreOff => (words.nothing_stored_effect),
             Outcome::FirstStart => (words.first_start_effect),
             Outcome::FromPeer(_) => (words.from_peer_effect),
+            Outcome::FromBackup => (words.from_backup_effect),
             Outcome::Damaged(_) => (fill(words.restored_rest, &[&instances, &services])),
             Outcome::Incomplete(complete_ms) => { (words.incomplete_effect) " " (time(*complete_ms, TIME_FORMAT)) },
             Outcome::LongDowntime => (fill(words.long_effect, &[&number(restart.current_report().unhealthy_until_beat), &instances])),
@@ -189,7 +196,7 @@ fn damage(words: &Words, report: &RestoreReport) -> Markup {
 /// Draws the steps of the restart in order: last sign of life, start of the process, end of the restore, first request.
 fn timeline(words: &Words, restart: &Restart) -> Markup {
     let (report, started_ms) = (&restart.report, restart.started_ms);
-    let alive_ms = report.last_alive_ms;
+    let alive_ms = if report.is_from_backup() { None } else { report.last_alive_ms };
     html! {
         ol.course {
             @if let Some(alive_ms) = alive_ms { li.gap { b { (time(alive_ms, TIME_FORMAT)) } span.soft { (words.last_alive) } } }

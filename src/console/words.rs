@@ -135,6 +135,8 @@ words! {
     damage_verify: "To see what is wrong with them:" / "查看损坏详情：";
     back_incomplete: "Back after {}, but the store had failed before" / "{}后恢复，但此前存储已出现故障";
     incomplete_effect: "The store saved no changes after" / "存储停止写入的时间：";
+    from_backup: "Restored from a backup" / "已从备份恢复";
+    from_backup_effect: "Changes that were made after the backup are missing." / "备份之后所做的变更已不存在。";
     back_after_long: "Back after {}: instances wait for their clients" / "{}后恢复：实例等待其客户端恢复";
     long_effect: "{} of {} instances are presumed dead after such a long time. Callers get each one again when its client is back." / "停机时间过长，{1} 个实例中有 {0} 个被推定为已失效。其客户端恢复后，调用方才会再次获得这些实例。";
     unknown_time: "an unknown time" / "未知时长";

@@ -44,7 +44,19 @@ pub(super) fn start(at_ms: u64, restored: &RestoreReport, registry: &Registry) -
     let started = Entry { detail, ..Entry::new(at_ms, Subject::named(Kind::Node, ""), Action::Started) };
     let damage =
         restored.damage.as_ref().map(|damage| trouble(at_ms, "store", format!("the store was damaged: {damage}")));
-    [started].into_iter().chain(damage).collect()
+    let restoration = restored.new_restoration().map(|restoration| Entry {
+        detail: restoration.describe(utc),
+        ..Entry::new(at_ms, Subject::named(Kind::Node, "backup"), Action::Updated)
+    });
+    [started].into_iter().chain(restoration).chain(damage).collect()
+}
+
+/// Formats a Unix time in ms for a detail, whose readers may be in any zone.
+fn utc(ms: u64) -> String {
+    jiff::Timestamp::from_millisecond(ms.cast_signed())
+        .unwrap_or_default()
+        .strftime("%Y-%m-%d %H:%M:%S UTC")
+        .to_string()
 }
 
 pub(super) fn trouble(at_ms: u64, name: &str, detail: String) -> Entry {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The default of `nacre.restore.max-downtime-ms`.
 pub(crate) const MAX_DOWNTIME_MS: u64 = 300_000;
@@ -52,9 +52,73 @@ pub struct RestoreReport {
     pub ahead_ms: u64,
     /// Whether the node found no data on disk, and so began with an empty store.
     pub created: bool,
+    /// The last time that an operator has brought a backup into the data folder.
+    #[serde(skip)]
+    pub(crate) restoration: Option<Restoration>,
+    /// Whether no node has served since then. The times above are then those of the backup, and not of a stop.
+    #[serde(skip)]
+    pub(crate) is_first_since_restoration: bool,
+}
+
+/// What an operator has done to the data of a stopped node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum RestoreAction {
+    /// A backup has taken their place.
+    Restored,
+    /// A backup was added to them.
+    Merged,
+    /// They were moved aside, so that the node takes those of a restored member.
+    Emptied,
+}
+
+/// One use of a backup. Its times are Unix ms.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Restoration {
+    pub(crate) action: RestoreAction,
+    pub(crate) time_ms: u64,
+    /// When the backup was made.
+    pub(crate) backup_ms: Option<u64>,
+    /// The name of its file.
+    pub(crate) file: Option<String>,
+    /// Whether the node has joined a cluster since, whose data have replaced the restored ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) replaced: bool,
+}
+
+impl Restoration {
+    pub(crate) fn new(action: RestoreAction, time_ms: u64) -> Self {
+        Self { action, time_ms, backup_ms: None, file: None, replaced: false }
+    }
+
+    /// Says what has happened. `date` formats a time.
+    pub(crate) fn describe(&self, date: impl Fn(u64) -> String) -> String {
+        let mut backup =
+            self.backup_ms.map_or_else(|| "a backup".to_owned(), |ms| format!("the backup of {}", date(ms)));
+        backup.extend(self.file.iter().map(|file| format!(" ({file})")));
+        match self.action {
+            RestoreAction::Restored if self.replaced => {
+                format!("the data were restored from {backup}, but those of the cluster have replaced them")
+            }
+            RestoreAction::Restored => format!("the data were restored from {backup}"),
+            RestoreAction::Merged => format!("{backup} was merged into the data"),
+            RestoreAction::Emptied => "the data were moved aside, to restore a backup on another member".to_owned(),
+        }
+    }
 }
 
 impl RestoreReport {
+    /// Returns what has brought the data here, if this is the first start since.
+    pub(crate) fn new_restoration(&self) -> Option<&Restoration> {
+        if self.is_first_since_restoration { self.restoration.as_ref() } else { None }
+    }
+
+    /// Whether this start has the data of a backup, and not those of an earlier run.
+    pub(crate) fn is_from_backup(&self) -> bool {
+        self.new_restoration().is_some_and(|restoration| restoration.action == RestoreAction::Restored)
+    }
+
     /// Whether the clock showed a time before the last stop, so that nobody knows how long the node was down.
     pub(crate) fn is_downtime_unknown(&self) -> bool {
         self.last_alive_ms.is_some() && self.downtime_ms.is_none()

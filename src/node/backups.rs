@@ -2,16 +2,12 @@
 
 use crate::api::App;
 use crate::backup::{Options, Running, Timer};
-use crate::error::{Error, Result};
-use crate::settings::{Config, tilde};
+use crate::error::Result;
+use crate::settings::Config;
 
 pub(super) fn start(config: &Config, app: &App) -> Result<Option<Running>> {
     let settings = &config.backup;
-    if settings.dir.is_empty() {
-        return Ok(None);
-    }
-    let dir = tilde::resolve(&config.home, settings.dir.as_ref());
-    let dir = dir.map_err(|allowed| Error::Setup(format!("nacre.backup.dir must be {allowed}")))?;
+    let Some(dir) = settings.folder(&config.home)? else { return Ok(None) };
     let data_dir = super::restore::data_dir(config);
     let options = Options { dir, data_dir, every_ms: settings.every_ms, keep: settings.keep };
     let timer = app.backups.timer.get_or_init(|| Timer::new(options, app.commit.clone(), app.clock.clone())).clone();

@@ -35,6 +35,7 @@ use crate::registry::Registry;
 use crate::settings::Config;
 use crate::settings::flags::StartFlags;
 use crate::store::Progress;
+use crate::store::tools::settle_restore;
 use crate::telemetry::process::ProcessMeter;
 
 /// A node that has read its stored data.
@@ -76,6 +77,7 @@ impl Parts {
     ) -> Result<Opened> {
         let process = ProcessMeter::start();
         let started_ms = wall_now_ms();
+        settle_restore(&config.data_dir)?;
         access::complete(&mut config)?;
         cluster::check_members(&config)?;
         let sockets = Sockets::bind(&config)?;

@@ -1,11 +1,11 @@
 //! Declares the settings of the backups that a node makes by itself.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::keys::{key, settings};
 use super::value::{self, whole};
 use super::{Sources, tilde};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 settings! {
     /// Where a node writes its backups, how often, and how many of them it keeps.
@@ -15,6 +15,17 @@ settings! {
         /// Without it, the node makes a backup each hour, and interim ones in between.
         pub(crate) every_ms: Option<u64> = key("nacre.backup.every-ms", ""), value::optional(whole(100, 2_592_000_000));
         pub(crate) keep: usize = key("nacre.backup.keep", "24"), whole(1, 100_000);
+    }
+}
+
+impl BackupSettings {
+    /// Returns the path of the folder for a node with this `home`, or `None` if that makes no backups.
+    pub(crate) fn folder(&self, home: &Path) -> Result<Option<PathBuf>> {
+        if self.dir.is_empty() {
+            return Ok(None);
+        }
+        let dir = tilde::resolve(home, self.dir.as_ref());
+        dir.map(Some).map_err(|allowed| Error::Setup(format!("nacre.backup.dir must be {allowed}")))
     }
 }
 

@@ -9,6 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::model::maintenance::Endpoint;
+use crate::model::restart::Restoration;
 use crate::model::{GROUP_SEPARATOR, ServiceKey};
 
 /// What an operator wants to know first about a node.
@@ -34,6 +35,8 @@ pub(crate) struct Status {
     pub(crate) maintenances: Vec<Maintenance>,
     /// `None` if the node makes no backups, or runs 0.7.0.
     pub(crate) backups: Option<Backups>,
+    /// The last use of a backup in the node's data directory.
+    pub(crate) last_restore: Option<Restoration>,
 }
 
 /// How current the automatic backups are.
@@ -71,6 +74,9 @@ pub(crate) struct Start {
     pub(crate) time_ms: u64,
     /// Whether the node found no stored data.
     pub(crate) new_store: bool,
+    /// Whether the node found the data of a backup, so that no run came before.
+    #[serde(default)]
+    pub(crate) from_backup: bool,
     /// Whether the previous run ended without an orderly stop.
     pub(crate) after_crash: bool,
     pub(crate) downtime_ms: Option<u64>,

@@ -6,6 +6,7 @@ pub(crate) mod configurations;
 mod full_disk;
 mod interims;
 mod lost_files;
+mod restores;
 
 use std::fs;
 use std::path::Path;
@@ -104,7 +105,7 @@ fn a_member_refuses_a_merge_and_names_the_way_that_works() {
         server.term();
     }
     let refused = store(&["import", "--merge", &data, &backup]);
-    assert!(refused.code != 0 && refused.err.contains("move all data folders away"), "{}", refused.printed());
+    assert!(refused.code != 0 && refused.err.contains("nacre store restore --empty"), "{}", refused.printed());
 
     let is_noted = |text: String| text.contains("may be behind the others: it has the Raft log up to entry ");
     assert!(is_noted(said(&["export", &data, &current])) && is_noted(said(&["verify", &current])));

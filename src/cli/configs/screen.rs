@@ -3,7 +3,7 @@
 //! Results go to standard output, as lines or as one JSON value. Remarks and questions go to standard error. No control
 //! character of a name or a text reaches the terminal.
 
-use std::io::{self, BufRead, Write};
+use std::io::{self, Write};
 use std::rc::Rc;
 
 use serde::Serialize;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::cli::terminal;
 use crate::client::namespaces::Namespaces;
-use crate::error::{Error, Result, one_line};
+use crate::error::{Result, one_line};
 use crate::wire::change_set::{Action, Entry, Field, Listed, Plan, Spared};
 
 const RED: &str = "\x1b[31m";
@@ -84,18 +84,9 @@ impl Screen {
         }
     }
 
-    /// Asks a question that only `yes` or `y` affirms.
     pub(super) fn confirm(&mut self, question: &str) -> Result<bool> {
-        let _ = write!(io::stderr(), "{question} [y/N] ");
-        let mut answer = String::new();
         self.will_ask = false;
-        match io::stdin().lock().read_line(&mut answer) {
-            Ok(1..) => Ok(["y", "yes"].contains(&&*answer.trim().to_lowercase())),
-            Ok(0) | Err(_) => {
-                let _ = writeln!(io::stderr());
-                Err(Error::Input("nothing was changed, because nobody has answered; --yes asks no question".into()))
-            }
-        }
+        terminal::confirm(question)
     }
 
     pub(super) fn plan(&self, plan: &Plan) {

@@ -35,6 +35,7 @@ pub(super) fn base(registry: Arc<Registry>, apply: impl Apply, raft_log: RaftLog
         network,
         config,
         dir: "".into(),
+        has_replaced_rows: Arc::default(),
     }
 }
 

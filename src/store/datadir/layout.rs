@@ -13,8 +13,8 @@ use std::path::Path;
 use crate::model::account::KEY_FILE;
 
 /// One kind of file or folder.
-pub(super) struct Kind {
-    pub(super) name: &'static Name,
+pub(in crate::store) struct Kind {
+    pub(in crate::store) name: &'static Name,
     /// Whether the fence keeps the file open, and puts it back if the folder is emptied. The other files are written
     /// anew by their modules, or are not needed.
     pub(super) is_put_back: bool,
@@ -42,7 +42,7 @@ macro_rules! table {
             #[doc = concat!("This belongs to `", $module, "`.")]
             pub(crate) const $constant: &Name = &Name(Cow::Borrowed($name));
         )*
-        pub(super) const TABLE: &[Kind] =
+        pub(in crate::store) const TABLE: &[Kind] =
             &[$(Kind { name: $constant, is_put_back: $is_put_back, marks_store: $marks_store, size: Size::$size }),*];
     };
 }
@@ -87,6 +87,10 @@ table! {
     MIGRATED            = "migrated.json",          "cli::migrate",               true,     false, Other;
     BACKUP_SERIES       = "backup-series",          "backup",                     false,    false, Other;
     BACKUP_MARK         = "backup-series.mark",     "backup",                     false,    false, Other;
+    RESTORE_UNFINISHED  = "restore.unfinished",     "store::tools",               false,    false, Other;
+    RESTORE_READY       = "restore.ready",          "store::tools",               false,    true,  Other;
+    BEFORE_RESTORE      = "before-restore-*",       "store::tools",               false,    false, Other;
+    RESTORED            = "restored.json",          "store::restoration",         true,     false, Other;
     JOURNAL             = "journal.db",             "journal",                    false,    true,  Journal;
     JOURNAL_ALIVE       = "journal.db-alive",       "journal",                    false,    true,  Journal;
     JOURNAL_DAMAGED     = "journal.db-damaged",     "journal",                    false,    true,  Journal;

@@ -47,10 +47,19 @@ struct Header {
 pub(super) struct HeaderRead {
     pub(super) nacre: String,
     pub(super) format: u32,
+    time: Option<String>,
     pub(super) last_alive_ms: Option<u64>,
     pub(super) rows: u64,
     pub(super) token_key: Option<String>,
     pub(super) behind: Option<String>,
+}
+
+impl HeaderRead {
+    /// Returns when the export was made, in Unix ms.
+    pub(super) fn date_ms(&self) -> Option<u64> {
+        let time = self.time.as_deref().and_then(|time| time.parse::<Timestamp>().ok());
+        time.and_then(|time| u64::try_from(time.as_millisecond()).ok()).or(self.last_alive_ms)
+    }
 }
 
 /// The last line of an export.

@@ -14,12 +14,12 @@ use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
 use crate::model::plural::counted;
-use crate::model::restart::MAX_DOWNTIME_MS;
+use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
 use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
 use crate::store::wal::{self, Wal};
-use crate::store::{codec, format1, token_key, upgrade};
+use crate::store::{codec, format1, restoration, token_key, upgrade};
 
 /// The result of [`import`]: where the rows came from and how many were stored.
 #[derive(Debug, Clone)]
@@ -36,6 +36,8 @@ pub struct Imported {
     changes: Vec<String>,
     /// Why the export may lack changes that its cluster had acknowledged.
     behind: Option<String>,
+    /// Why the node won't say that its data are from a backup.
+    unnoted: Option<String>,
 }
 
 /// Imports all rows from `from` into the data folder of `job`. `from` is either an export or the folder `data/naming`
@@ -65,13 +67,13 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool, max_downtime_ms: 
             rows.push((row, backup_ms));
             Ok(())
         })?;
-        Target::open(job, max_downtime_ms)?.add(job, |on_row| {
+        Target::open(job, max_downtime_ms)?.add(job, from, |on_row| {
             rows.into_iter().try_for_each(|(row, backup_ms)| on_row(row, backup_ms)).map(|()| header)
         })?
     } else {
         let target = Target::open(job, max_downtime_ms)?;
         check_mergeable(job, target.stored.count(), merge)?;
-        target.add(job, |on_row| incoming::read(job, from, on_row))?
+        target.add(job, from, |on_row| incoming::read(job, from, on_row))?
     };
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
@@ -114,9 +116,10 @@ impl Target {
     fn add(
         mut self,
         job: &Job<'_>,
+        from: Option<&Path>,
         read: impl FnOnce(&mut OnRow<'_>) -> Result<Option<HeaderRead>>,
     ) -> Result<Imported> {
-        let added = self.write(job, read);
+        let added = self.write(job, from, read);
         if added.is_err() && self.is_new_folder {
             // A folder without rows does no harm if it stays. Windows may not remove it while the lock is open.
             let unlocked = fs::remove_file(job.dir.join(LOCK));
@@ -129,6 +132,7 @@ impl Target {
     fn write(
         &mut self,
         job: &Job<'_>,
+        from: Option<&Path>,
         read: impl FnOnce(&mut OnRow<'_>) -> Result<Option<HeaderRead>>,
     ) -> Result<Imported> {
         let failed = |why| Error::Storage(format!("nothing was imported into {}: {why}", job.dir.display()));
@@ -156,6 +160,8 @@ impl Target {
         changes.append(&mut drains);
 
         let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
+        let action = if stored.count() > 0 { RestoreAction::Merged } else { RestoreAction::Restored };
+        let restoration = header.as_ref().map(|header| describe(action, from, header));
         let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
         let alive_ms = self.alive_ms.or(alive_ms).unwrap_or_else(wall_now_ms);
         let mut other_key = None;
@@ -169,8 +175,16 @@ impl Target {
         };
         (job.progress)("reading the rows back", 0, None);
         self.log.adopt(draft, rows, alive_ms, prepare).map_err(failed)?;
-        Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, other_key, changes, behind })
+        let noted = restoration.map(|restoration| restoration::write(&job.dir, &restoration, Some(alive_ms)));
+        let unnoted = noted.and_then(|noted| noted.err()).map(|error| error.to_string());
+        Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, other_key, changes, behind, unnoted })
     }
+}
+
+/// Leaves out the folder of the file, because every user may read the status of a node.
+fn describe(action: RestoreAction, from: Option<&Path>, header: &HeaderRead) -> Restoration {
+    let file = from.and_then(Path::file_name).map(|name| one_line(&name.to_string_lossy()));
+    Restoration { backup_ms: header.date_ms(), file, ..Restoration::new(action, wall_now_ms()) }
 }
 
 /// Fails if the folder of `job` has data, or if a node runs on it. This changes nothing.
@@ -201,7 +215,7 @@ pub(crate) fn fill(job: &Job<'_>, rows: Vec<Row>) -> Result<()> {
         return Err(occupied(job));
     }
     (job.progress)("writing rows", 0, None);
-    target.add(job, |on_row| rows.into_iter().try_for_each(|row| on_row(row, None)).map(|()| None)).map(drop)
+    target.add(job, None, |on_row| rows.into_iter().try_for_each(|row| on_row(row, None)).map(|()| None)).map(drop)
 }
 
 /// Stores the `key` of the tokens from an export, unless the folder has data and a key of its own, which its clients
@@ -221,7 +235,9 @@ fn check_mergeable(job: &Job<'_>, rows: u64, merge: bool) -> Result<()> {
         return Ok(());
     }
     let dir = job.dir.display();
-    Err(Error::Setup(format!("there is a store in {dir} already: import into an empty folder or --merge")))
+    Err(Error::Setup(format!(
+        "there is a store in {dir} already: replace it with `nacre store restore`, or add to it with --merge"
+    )))
 }
 
 /// Fails if the folder has a Raft log and there are `changes` of agreed rows. The next start would undo them.
@@ -231,10 +247,21 @@ fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
     }
     Err(Error::Setup(format!(
         "nothing was imported: {} belongs to a member of a cluster, and all members must agree on {changes} of these \
-         rows. Stop all nodes, save the data of the last leader with `nacre store export`, and move all data folders \
-         away. On one node, import that export and repeat this command. Then start all nodes",
+         rows. Stop all nodes, save the data of the last leader with `nacre store export`, and run `nacre store \
+         restore --empty` on each. On one node, import that export and repeat this command. Then start all nodes",
         job.dir.display()
     )))
+}
+
+impl Imported {
+    /// Writes what the user may have to act on.
+    pub(super) fn write_remarks(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.changes.iter().try_for_each(|line| writeln!(f, "{line}"))?;
+        if let Some(why) = self.other_key {
+            writeln!(f, "{why}, so tokens of the exported node are not valid here")?;
+        }
+        self.unnoted.iter().try_for_each(|why| writeln!(f, "the node won't say that its data are from a backup: {why}"))
+    }
 }
 
 impl fmt::Display for Imported {
@@ -248,10 +275,8 @@ impl fmt::Display for Imported {
             counted(self.rows, "row")
         )?;
         self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "  {rows} {}", kind.name_for(*rows)))?;
-        self.changes.iter().chain(&self.behind).try_for_each(|line| writeln!(f, "{line}"))?;
-        if let Some(why) = self.other_key {
-            writeln!(f, "{why}, so tokens of the exported node are not valid here")?;
-        }
+        self.write_remarks(f)?;
+        self.behind.iter().try_for_each(|line| writeln!(f, "{line}"))?;
         if self.from_nacos { f.write_str(nacos::NO_NAMESPACE_NAMES) } else { Ok(()) }
     }
 }

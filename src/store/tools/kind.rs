@@ -6,7 +6,7 @@ use crate::model::Row;
 use crate::model::kind::RowKind;
 
 /// How many rows of each kind a store contains. Kinds without any row are missing.
-pub(super) type Counts = BTreeMap<RowKind, u64>;
+pub(crate) type Counts = BTreeMap<RowKind, u64>;
 
 pub(super) fn count(counts: &mut Counts, row: &Row) {
     *counts.entry(RowKind::of(row)).or_default() += 1;

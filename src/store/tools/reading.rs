@@ -19,6 +19,19 @@ pub(crate) fn has_store(dir: &Path) -> bool {
     dir.join(layout::CURRENT.as_str()).exists()
 }
 
+/// Whether the node of this data folder has been a member of a cluster.
+pub(crate) fn has_raft_log(dir: &Path) -> bool {
+    dir.join(layout::RAFT_LOG).exists()
+}
+
+/// Fails if a node runs on this data folder. This changes nothing.
+pub(crate) fn check_stopped(dir: &Path) -> Result<()> {
+    if Lock::is_taken(dir) {
+        return Err(Error::Setup(format!("a node is running on {}: stop it first", dir.display())));
+    }
+    Ok(())
+}
+
 /// A running node may move data within a file while a command such as `nacre store verify` reads the file. The command
 /// can then miss data that are there. So it reads the data of a running node up to this many times before it reports
 /// damage.

@@ -58,7 +58,7 @@ pub(super) fn interrupted(dir: &Path) -> Option<u64> {
 }
 
 /// Fails if a rescue of the data folder `dir` has begun and is not finished.
-pub(crate) fn check_not_interrupted(dir: &Path) -> Result<()> {
+pub(super) fn check_not_interrupted(dir: &Path) -> Result<()> {
     let Some(id) = interrupted(dir) else { return Ok(()) };
     let dir = dir.display();
     Err(Error::Setup(format!(

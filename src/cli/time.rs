@@ -1,4 +1,4 @@
-//! Reads and prints the times of `nacre journal`. A time without a zone is in that of this machine.
+//! Reads and prints the times that `--at` and similar flags take. A time without a zone is in that of this machine.
 
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;

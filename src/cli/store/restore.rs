@@ -1,0 +1,151 @@
+//! Carries out `nacre store restore`, which finds a backup, asks, and puts it in the place of a stopped node's data.
+
+use std::path::{Path, PathBuf};
+
+use crate::backup::{Candidate, Found, search};
+use crate::cli::{terminal, time};
+use crate::error::{Error, Result, one_line};
+use crate::model::kind::RowKind;
+use crate::model::plural::counted;
+use crate::settings::Config;
+use crate::store::tools::{self, Job};
+use crate::telemetry::progress::Bar;
+
+/// This many damaged configurations of a backup are named.
+const MAX_BROKEN: usize = 10;
+
+#[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
+pub(crate) struct RestoreFlags {
+    /// A backup, or a directory of backups [default: nacre.backup.dir]
+    #[arg(value_name = "FILE or DIRECTORY")]
+    source: Option<PathBuf>,
+    /// Take the latest backup up to this time, such as "2026-12-26 03:12", 03:12 or -2h
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    at: Option<String>,
+    /// Only move the data aside, on each other member of a cluster that is restored
+    #[arg(long, conflicts_with_all = ["source", "at"])]
+    empty: bool,
+    /// Don't ask
+    #[arg(long, short = 'y')]
+    yes: bool,
+    /// Home directory [env: NACOS_HOME] [default: .]
+    ///
+    /// The settings in it say where the data directory and the backups are.
+    #[arg(long, value_name = "HOME")]
+    pub(super) home: Option<PathBuf>,
+}
+
+/// Where to look for the backup, and the latest date that it may have, in Unix ms.
+pub(super) struct Wish {
+    source: PathBuf,
+    until_ms: Option<u64>,
+}
+
+impl RestoreFlags {
+    /// Returns `None` for `--empty`. An error is a mistake in the flags or the settings.
+    pub(super) fn wish(&self) -> Result<Option<Wish>> {
+        if self.empty {
+            return Ok(None);
+        }
+        let until_ms = self.at.as_deref().map(|at| time::parse("--at", at, &jiff::ZonedDateTime::now())).transpose()?;
+        let source = match &self.source {
+            Some(source) => source.clone(),
+            None => backup_dir(&Config::of_home(self.home.clone())?)?,
+        };
+        // The backup is read once to show it, and once to import it.
+        if source.as_os_str() == "-" || source.exists() && !source.is_file() && !source.is_dir() {
+            return Err(Error::Input("a restore can't read a pipe: save the backup to a file first".into()));
+        }
+        Ok(Some(Wish { source, until_ms }))
+    }
+}
+
+fn backup_dir(config: &Config) -> Result<PathBuf> {
+    config.backup.folder(&config.home)?.ok_or_else(|| {
+        Error::Input(format!(
+            "name a backup or a directory of backups, because the settings in {} have no nacre.backup.dir",
+            config.home.display()
+        ))
+    })
+}
+
+/// Shows the plan, and carries it out if the user agrees. Returns the text to print afterwards.
+pub(super) fn run(flags: &RestoreFlags, wish: Option<&Wish>, job: &Job<'_>, bar: &Bar) -> Result<String> {
+    tools::check_stopped(&job.dir)?;
+    let backup = wish.map(|wish| choose(job, wish, bar)).transpose()?;
+    terminal::print(&plan(&job.dir, backup.as_ref()))?;
+    let question = if backup.is_some() { "Restore this backup?" } else { "Empty the data directory?" };
+    if !flags.yes && !terminal::confirm(question)? {
+        return Err(Error::Setup("nothing was changed".into()));
+    }
+    let was_member = tools::has_raft_log(&job.dir);
+    let restored = tools::restore(job, backup.as_ref().map(|backup| &*backup.file))?;
+    let next = match &backup {
+        None => "Start this member once another one has the backup, and all the rest are empty too.",
+        Some(backup) if was_member || backup.summary.position.is_some() => {
+            "In a cluster, run `nacre store restore --empty` on every other member before you start any. Otherwise \
+             their data replace these."
+        }
+        Some(_) => "Start the node now.",
+    };
+    Ok(terminal::escaped_lines(&restored.to_string()) + &terminal::sentence(next))
+}
+
+fn choose(job: &Job<'_>, Wish { source, until_ms }: &Wish, bar: &Bar) -> Result<Candidate> {
+    let found = search(job, source, until_ms.unwrap_or(u64::MAX))?;
+    bar.clear();
+    if let (true, [(file, why)]) = (source.is_file(), &*found.damaged) {
+        return Err(Error::Setup(format!("{} can't be restored: {why}", file.display())));
+    }
+    for (file, why) in &found.damaged {
+        terminal::remark(&format!("{} is skipped, because it is damaged: {why}", file.display()));
+    }
+    if let Some(choice) = found.choice() {
+        return Ok(choice.clone());
+    }
+    let source = source.display();
+    if found.candidates.is_empty() {
+        let until = until_ms.map(|ms| format!(" up to {}", terminal::time(ms))).unwrap_or_default();
+        return Err(Error::Setup(format!("{source} has no sound backup{until}")));
+    }
+    terminal::print(&list(&found))?;
+    Err(Error::Setup(format!(
+        "{source} has {} series of backups, and a later one may be from a node that had lost its data: name the file \
+         to restore",
+        found.series
+    )))
+}
+
+/// Describes the latest sound backup of each series. A path is never shortened, so that it can be copied.
+fn list(found: &Found) -> String {
+    let describe = |backup: &Candidate| {
+        let path = one_line(&backup.file.display().to_string());
+        format!("{path}\n{}\n", terminal::facts(&facts(backup)))
+    };
+    found.candidates.iter().map(describe).collect()
+}
+
+fn plan(dir: &Path, backup: Option<&Candidate>) -> String {
+    let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    let old = if tools::has_files_to_move(&dir) { "its data are moved aside" } else { "it has no data" };
+    let mut text = backup.map(|backup| one_line(&backup.file.display().to_string()) + "\n").unwrap_or_default();
+    let mut all = backup.map(facts).unwrap_or_default();
+    all.push(("Data directory", vec![format!("{}; {old}", dir.display())]));
+    text += &terminal::facts(&all);
+    text
+}
+
+fn facts(Candidate { date_ms, summary, .. }: &Candidate) -> Vec<(&'static str, Vec<String>)> {
+    let mut damage: Vec<String> = summary.broken.iter().take(MAX_BROKEN).cloned().collect();
+    if summary.broken.len() > MAX_BROKEN {
+        damage.push(format!("and {}", counted(summary.broken.len() - MAX_BROKEN, "other")));
+    }
+    let shown = summary.kinds.iter().filter(|(kind, _)| !matches!(kind, RowKind::TextPieces | RowKind::RaftPosition));
+    let contents: Vec<String> = shown.map(|(kind, rows)| format!("{rows} {}", kind.name_for(*rows))).collect();
+    vec![
+        ("Date", vec![date_ms.map_or_else(|| "unknown".to_owned(), terminal::time)]),
+        ("Contents", vec![if contents.is_empty() { "nothing".to_owned() } else { contents.join(", ") }]),
+        ("Raft entry", summary.position.iter().map(|position| position.index.to_string()).collect()),
+        ("Damage", damage),
+    ]
+}
