@@ -51,10 +51,10 @@ persistence:
   # A claim of your own in place of this volume, only for a single node. Set `size` to its size, for the check above.
   existingClaim: ""
 
-# Each node writes an hourly backup to a second volume.
+# Each node writes its backups to a second volume.
 backups:
   enabled: true
-  # A node keeps up to 55 files, so this fits about 60 MiB of configurations and their history.
+  # A node keeps up to 60 files, so this fits about 55 MiB of configurations and their history.
   size: 5Gi
   # Choose a class whose disks don't fail together with those of the data.
   storageClass: ""

@@ -27,7 +27,7 @@ words! {
     last_restore: "Last restore" / "上次从备份恢复";
     restored: "The data were restored from a backup." / "数据已从备份恢复。";
     merged: "A backup was merged into the data." / "已将备份合并到数据中。";
-    emptied: "The data were moved aside, to restore a backup on another member." / "数据已移至一旁，以便在其他节点上恢复备份。";
+    emptied: "The data were moved aside for the restore of a backup." / "为恢复备份，原有数据已移至别处。";
     replaced: "The data of the cluster have replaced them since." / "此后这些数据已被集群的数据替换。";
     backup_date: "Date of the backup:" / "备份时间：";
     kept: "Kept" / "保留份数";

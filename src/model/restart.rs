@@ -103,7 +103,7 @@ impl Restoration {
             }
             RestoreAction::Restored => format!("the data were restored from {backup}"),
             RestoreAction::Merged => format!("{backup} was merged into the data"),
-            RestoreAction::Emptied => "the data were moved aside, to restore a backup on another member".to_owned(),
+            RestoreAction::Emptied => "the data were moved aside for the restore of a backup".to_owned(),
         }
     }
 }

@@ -130,6 +130,10 @@ class Container:
     def backups(self):
         return sorted(name for name in self.run("ls", "/var/backups/nacre").split() if name.endswith(".jsonl"))
 
+    def is_saved(self, **login):
+        backups = json.loads(self.call("GET", "status", **login))["backups"]
+        return backups["latestMs"] and backups["unsavedForMs"] is None
+
     def set_secret(self):
         """Sets a secret by the command, and publishes a configuration that refers to it."""
         self.run("nacre", "values", "set", "password", "--secret", SECRET)

@@ -2,6 +2,7 @@
 
 import json
 import secrets
+import time
 import unittest
 
 import control_plane
@@ -28,7 +29,7 @@ class Story(unittest.TestCase):
 
     def sh(self, script, **options):
         """Runs commands as a user would. Only `kubectl exec POD -- COMMAND` is replaced, because it needs a kubelet."""
-        enter = f'sh {self.pods.folder}/"${{2#pod/}}" "${{@:4}}"'
+        enter = f'pod=${{2#pod/}}; until [ "$1" = -- ]; do shift; done; sh {self.pods.folder}/"$pod" "${{@:2}}"'
         kubectl = f'kubectl() {{ if [ "$1" = exec ]; then {enter}; else command kubectl "$@"; fi; }}'
         try:
             return run("bash", "-e", "-c", f"{kubectl}\n{script}", timeout=600, **options)
@@ -62,11 +63,17 @@ class Story(unittest.TestCase):
         self.assertEqual(run("helm", "history", "nacre"), before)
 
     def lose_and_restore(self, **login):
-        self.sh(f"{UPGRADE} --set properties.nacre.backup.every-ms=5000")
-        node = self.nodes()[0]
-        backup = eventually(node.backups)[-1]
-        node.call("DELETE", "cs/configs", dataId="shop.yaml", group="SHOP", **login)
-        self.follow("Restore a backup")
-        self.sh(f"BACKUP={backup}\n{blocks('helm.md', 'Restore a backup')[1]}")
+        first, *others = self.nodes()
+        eventually(lambda: first.is_saved(**login))
+        before = int(time.time())
+        # The names of backups have whole seconds.
+        time.sleep(1)
+        first.call("DELETE", "cs/configs", dataId="shop.yaml", group="SHOP", **login)
+        self.follow("Maintenance mode")
+        restore = blocks("backup.md", "Restore a backup")[2].strip()
+        self.sh(f"{restore} --at {before}", input="y\n")
+        for number in range(1, len(others) + 1):
+            self.sh(f"{restore.replace('nacre-0', f'nacre-{number}')} --empty", input="y\n")
+        self.follow("Maintenance mode", 1)
         for node in self.nodes():
             self.assertEqual(node.call("GET", "cs/configs", dataId="shop.yaml", group="SHOP", **login), "currency: EUR")

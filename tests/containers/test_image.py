@@ -158,6 +158,22 @@ class InContainers(unittest.TestCase):
         self.assertIn("sound", node.run("nacre", "store", "verify", f"/var/backups/nacre/{backup}"))
         self.assertIn("orders", node.run("nacre", "store", "export", "/var/lib/nacre/data"))
 
+    def test_the_line_of_the_guide_restores_a_lost_volume(self):
+        service = single()
+        node = self.up(service)
+        node.fill()
+        eventually(node.is_saved)
+        node.stop(signal.SIGKILL)
+        run("rm", "-r", self.volumes / "data")
+        # The engine starts the node again, on a new volume.
+        self.assertEqual(self.up(service).stop(), 0)
+        words = blocks("backup.md", "Restore a backup")[1].split(" && ")[1].split("run --rm nacre ")[1].split()
+        mounts = [self.mount(volume) for volume in service["volumes"]]
+        command = [*self.image.config["Entrypoint"], *words, "--yes"]
+        restore = Container(self.image, "restore", service["environment"], mounts, command)
+        self.assertEqual(restore.process.wait(60), 0, restore.log.read_text())
+        self.up(service).check_filled()
+
     def test_a_file_for_nacos_3_works_with_the_changes_of_the_guide(self):
         service = single()
         service["volumes"].append({"source": "of-nacos", "target": "/var/lib/nacre/data"})

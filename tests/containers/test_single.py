@@ -17,7 +17,7 @@ class OneNode(Story):
         self.nodes()[0].fill()
         self.assertIn('"standalone"', self.nodes()[0].call("GET", "console/server/state"))
         self.follow("Change settings")
-        self.assertIn("nacre.backup.every-ms=600000 ", self.nodes()[0].run("nacre", "--check-config"))
+        self.assertIn("nacre.backup.keep=48 ", self.nodes()[0].run("nacre", "--check-config"))
         self.check_nodes(1)
         self.follow("Enable authentication")
         self.follow("Enable authentication", 1)

@@ -81,7 +81,7 @@ pub(super) fn run(flags: &RestoreFlags, wish: Option<&Wish>, job: &Job<'_>, bar:
     let was_member = tools::has_raft_log(&job.dir);
     let restored = tools::restore(job, backup.as_ref().map(|backup| &*backup.file))?;
     let next = match &backup {
-        None => "Start this member once another one has the backup, and all the rest are empty too.",
+        None => "In a cluster, start the members when one has the backup and all others are empty.",
         Some(backup) if was_member || backup.summary.position.is_some() => {
             "In a cluster, run `nacre store restore --empty` on every other member before you start any. Otherwise \
              their data replace these."

@@ -71,7 +71,7 @@ const NODE: Table = &[
     ("the store was damaged: {}", "存储已损坏：{}"),
     ("the data were restored from {~}", "数据已恢复，来源：{}"),
     ("{~} was merged into the data", "已合并到数据中：{}"),
-    ("the data were moved aside, to restore a backup on another member", "数据已移至一旁，以便在其他节点上恢复备份"),
+    ("the data were moved aside for the restore of a backup", "为恢复备份，原有数据已移至别处"),
     ("the backup of {}", "备份 {}"),
     ("a backup{}", "备份{}"),
     ("{~} erased by {~}", "已清除：{}，原因：{}"),
