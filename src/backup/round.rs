@@ -156,9 +156,13 @@ impl<'a> Rounds<'a> {
     }
 
     fn remove_outdated(&mut self) -> Result<(), String> {
-        for backup in outdated(&self.backups, self.options.keep) {
-            remove(&self.path(backup))?;
-            self.backups.retain(|kept| *kept != backup);
+        self.remove_all(&outdated(&self.backups, self.options.keep))
+    }
+
+    fn remove_all(&mut self, backups: &[Backup]) -> Result<(), String> {
+        for backup in backups {
+            remove(&self.path(*backup))?;
+            self.backups.retain(|kept| kept != backup);
         }
         Ok(())
     }
@@ -264,7 +268,7 @@ impl<'a> Rounds<'a> {
 
     fn add(&mut self, export: &Export, digest: String, is_interim: bool, date_ms: u64) -> io::Result<()> {
         let (began, bytes) = (Instant::now(), export.size()?);
-        self.check_room(bytes)?;
+        self.find_room(bytes, is_interim)?;
         // The number is noted first, so that the next start knows the file as its own.
         let backup = Backup { number: self.series.number + 1, date_ms, bytes, is_interim };
         self.series.number = backup.number;
@@ -301,17 +305,37 @@ impl<'a> Rounds<'a> {
         if_supported(sync_file(&file))
     }
 
-    /// Fails if a backup of this size would fill its disk, or take room that the store needs.
-    fn check_room(&self, bytes: u64) -> io::Result<()> {
+    /// Fails if a backup of this size doesn't fit. Interim backups never stand in its way: each leaves room for one more
+    /// backup, and gives up its own room when a later one is sound.
+    fn find_room(&mut self, bytes: u64, is_interim: bool) -> io::Result<()> {
+        let mut interims: Vec<Backup> = self.backups.iter().copied().filter(|backup| backup.is_interim).collect();
+        if is_interim {
+            let explain = |error| io::Error::other(format!("an interim backup leaves room for a regular one; {error}"));
+            self.check_room(2 * bytes, &interims).map_err(explain)?;
+        }
+        if let Some(latest) = self.backups.last().copied() {
+            interims.retain(|interim| *interim != latest);
+            let mut oldest = (0..=interims.len()).filter_map(|count| interims.get(..count));
+            let in_the_way = oldest.find(|some| self.check_room(bytes, some).is_ok()).unwrap_or_default();
+            if !in_the_way.is_empty() && self.check(latest) {
+                self.remove_all(in_the_way).map_err(io::Error::other)?;
+            }
+        }
+        self.check_room(bytes, &[])
+    }
+
+    /// Fails if these `bytes` would fill the disk or take room that the store needs, even `without` some backups.
+    fn check_room(&self, bytes: u64, without: &[Backup]) -> io::Result<()> {
         // Some file systems don't know their size. The write then shows whether it fits.
         let Some(disk) = Space::of(&self.options.dir).ok().filter(|disk| disk.total_bytes > 0) else {
             return Ok(());
         };
-        let free = disk.free_bytes;
+        let size = |backups: &[Backup]| backups.iter().map(|backup| backup.bytes).sum::<u64>();
+        let free = disk.free_bytes + size(without);
         while self.budget.awaits_first_survey() {
             std::thread::sleep(Duration::from_millis(10));
         }
-        let taken = self.backups.iter().map(|backup| backup.bytes).sum();
+        let taken = size(&self.backups) - size(without);
         let (left, what) = match self.budget.survey().filter(|_| self.is_on_data_disk()) {
             Some(survey) => (survey.left_for_backups(free, taken), "the disk of the data can spare"),
             None => (free, "its disk has"),

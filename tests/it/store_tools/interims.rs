@@ -2,6 +2,8 @@
 
 use super::backups::{files, restored};
 use super::*;
+use crate::disk_full::SmallDisk;
+use crate::population::noise;
 use crate::wait::wait_for_condition;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -69,4 +71,27 @@ fn a_change_gets_its_backup_also_if_a_kill_comes_first() {
     server.crash();
     wait_for_value(LIMIT, "the backups", 2, || backups(&server).len());
     assert_eq!(restored(&[], &backups(&server)[1]).configuration("orders").text(), "two");
+}
+
+#[test]
+fn on_a_small_disk_interim_backups_take_no_room_from_later_ones() {
+    let Some(disk) = SmallDisk::for_test(16, "interim backups on a small disk") else { return };
+    let folder = format!("nacre.backup.dir={}\n", disk.path().display());
+    let mut server = Server::configured(&[], &format!("{folder}nacre.backup.every-ms=3600000"));
+    let change_and_restart = |server: &mut Server| {
+        server.publish("small", &noise(8));
+        server.term_and_restart();
+        let number =
+            |file: &std::path::PathBuf| file.to_str().unwrap().rsplit(['-', '.']).nth(1).unwrap().parse().unwrap();
+        files(disk.path(), "jsonl").iter().map(number).collect::<Vec<u64>>()
+    };
+    server.publish("large", &noise(1 << 20));
+    assert_eq!(change_and_restart(&mut server), [1]);
+    let bytes = fs::metadata(&files(disk.path(), "jsonl")[0]).unwrap().len();
+    disk.leave(bytes * 3 / 2);
+    assert_eq!(change_and_restart(&mut server), [1], "the only free place is that of the next regular backup");
+    disk.leave(bytes * 5 / 2);
+    for expected in [&[1, 2][..], &[1, 2, 3], &[1, 3, 4]] {
+        assert_eq!(change_and_restart(&mut server), expected);
+    }
 }

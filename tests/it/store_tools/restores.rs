@@ -205,7 +205,6 @@ fn a_restore_on_a_full_disk_changes_nothing() {
     let mut server = Server::stopped(&[], |home| std::os::unix::fs::symlink(disk.path(), home.join("data")).unwrap());
     save(&mut server, &["old"]);
     for free in [0, 8 << 10, 3 << 19] {
-        disk.fill();
         disk.leave(free);
         restore(&server, &["--yes", text(&backup)]).is(1, &["nothing was restored", "is unchanged"]);
         disk.empty();
