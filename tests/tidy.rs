@@ -121,7 +121,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("measure", &["client", "settings::span"]),
     ("measure::loadgen", &["client::endpoint", "grpc::payload", "outbound"]),
     ("measure::bench", &["settings::span", "grpc::payload"]),
-    ("cli", &["measure", "settings", "webhook", "node", "telemetry", "store::tools"]),
+    ("cli", &["measure", "settings", "webhook", "store::tools"]),
     ("cli::store", &["settings", "node", "telemetry", "backup", "store::tools"]),
     ("cli::user", &["settings", "node", "auth", "outside", "registry", "store::tools"]),
     ("cli::serve", &["settings", "node", "telemetry", "api::App", "store::Progress", "store::tools"]),

@@ -27,6 +27,10 @@ They contain no backups and no answers.
 `make_data.py --access PROGRAM` writes only tests/upgrade/data/access/killed.tar.gz, which has a single node after the
 story of access.py.
 
+`make_data.py --restored PROGRAM` writes only tests/upgrade/data/restored/stopped.tar.gz. It has the `data` of a node
+that was restored, and then wrote a regular and five interim `backups`. In `interrupted`, a restore of the latest one was
+killed while it moved the old files aside. This needs strace.
+
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
@@ -240,6 +244,33 @@ def make_access(program):
         pack_story(Release("access", 5), "killed", node, PROPERTIES, expected)
 
 
+def make_restored(program):
+    def save(content):
+        start(nodes, program)
+        node.call("POST", "cs/configs", dataId="orders", group="G", content=content)
+        node.stop()
+
+    with temporary_nodes(PORTS[:1], "nacre.backup.dir=backups\nnacre.backup.every-ms=2592000000") as nodes:
+        [node] = nodes
+        restore = [program, "store", "restore", "--yes", "--home", node.home]
+        save("before the restore")
+        subprocess.run(restore, check=True)
+        shutil.rmtree(node.home / "backups")
+        for number in range(5):
+            save(f"version {number}")
+        folder = node.home / "archive"
+        for name in ("data", "backups"):
+            shutil.copytree(node.home / name, folder / name)
+        node.configure("")
+        save("after the backups")
+        paths = [f"--trace-path={node.data / name}" for name in ("CURRENT", "tail")]
+        killing = ["strace", "--output=/dev/null", *paths, "--inject=/^rename:signal=KILL:when=2"]
+        subprocess.run([*killing, *restore, folder / "backups"], check=False)
+        that((node.data / "restore.ready/old/CURRENT").exists(), "the restore was not killed in its middle")
+        shutil.copytree(node.data, folder / "interrupted")
+        pack(Release("restored", 5), "stopped", folder, ".")
+
+
 def pack_story(release, name, node, properties, expected):
     """Packs the folder of a single node, without recorded answers."""
     folder = node.home / "archive"
@@ -254,7 +285,11 @@ def main():
     parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
     parser.add_argument("--name", help="the folder for --unreleased, if the level has grown since its first data")
     parser.add_argument("--access", type=Path, metavar="PROGRAM")
+    parser.add_argument("--restored", type=Path, metavar="PROGRAM")
     arguments = parser.parse_args()
+    if arguments.restored:
+        make_restored(arguments.restored.resolve())
+        return
     if arguments.access:
         make_access(arguments.access.resolve())
         return

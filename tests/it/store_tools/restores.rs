@@ -1,5 +1,6 @@
 //! Tests of `nacre store restore`, and of what a restored node says.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use super::backups::files;
@@ -212,6 +213,31 @@ fn a_restore_on_a_full_disk_changes_nothing() {
     }
     restore(&server, &["--yes", text(&backup)]).is(0, &[]);
     assert!(content(&mut server) == large);
+}
+
+/// The program of commit 9712873c has written these folders, as `tests/upgrade/make_data.py` describes.
+#[test]
+fn a_stored_restore_opens_whole_and_its_interim_backups_stay_such() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/restored/stopped.tar.gz");
+    let mut server = Server::prepared(&[], &format!("{DEFAULTS}nacre.backup.every-ms=2592000000"));
+    let home = server.home();
+    succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(&home));
+    // An upgrade keeps the inode of this file. Unpacking changes it, which would make the folder a copy.
+    let file = home.join("data/backup-series");
+    let mut series: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    series["inode"] = fs::metadata(&file).unwrap().ino().into();
+    fs::write(&file, series.to_string()).unwrap();
+    let before = files(&home.join("backups"), "jsonl");
+    server.restart();
+    assert_eq!(server.configuration("orders").text(), "version 4");
+    assert_eq!(status(&server)["lastRestore"]["action"], "restored");
+    assert!(server.term().success());
+    save(&mut server, &["version 5"]);
+    assert_eq!(before.iter().map(|file| file.exists()).collect::<Vec<_>>(), [true, false, true, true, true, true]);
+
+    let mut server = Server::stopped(&[], |new| fs::rename(home.join("interrupted"), new.join("data")).unwrap());
+    store(&["verify", &path(&server, "data")]).refuses(1, "the next start of the node finishes it");
+    assert_eq!((content(&mut server), old_data(&server).len()), ("version 4".to_owned(), 2));
 }
 
 fn publish_on_all(trio: &Trio, members: &[usize], content: &str) {
