@@ -85,7 +85,8 @@ fn a_wrong_command_line_gets_advice_and_the_help_of_its_command() {
         ("stop", "SIGTERM", "nacre"),
         ("reload", "`kill -HUP $(cat data/lock)`", "nacre"),
         ("backup", "`nacre store export backup.jsonl`", "nacre"),
-        ("store restore x", "`nacre store import backup.jsonl`", "nacre store"),
+        ("restore x", "`nacre store restore`", "nacre"),
+        ("store restore x --empty", "cannot be used with", "nacre store restore"),
     ] {
         let output = nacre(home.path(), &line.split(' ').collect::<Vec<_>>(), &[]);
         let text = refusal(&output, 2);
