@@ -1,6 +1,6 @@
 """Measures the time and memory of backups: python3 benches/backup.py PROGRAM
 
-The data are 450 MiB of texts that can't be compressed, and then a million instances. That needs 3 GB of disk.
+The data are 450 MiB of texts that can't be compressed, and then a million instances. That needs 4 GB of disk.
 The baselines are a node that holds the same data, and its writes while it makes no backup.
 """
 
@@ -93,6 +93,7 @@ def measure(home: Path) -> None:
     print("  verify        ", store("verify", file))
     print("  import        ", store("import", copy, file))
     print("  import --merge", store("import", "--merge", copy, file))
+    print("  restore       ", store("restore", "--yes", "--data-dir", copy, file))
     with node(home, NACRE_BACKUP_DIR="backups", NACRE_BACKUP_EVERY_MS=str(1000 * EVERY_S)) as (pid, address):
         watch(pid, address, lambda: any(backups.glob("*.jsonl")))
         time.sleep(EVERY_S / 6)
