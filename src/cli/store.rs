@@ -197,7 +197,8 @@ pub(super) fn command(command: &StoreCommand, data_dir: Option<PathBuf>, scratch
         Ok(paths) => paths,
         Err(text) => return fail(MISCONFIGURED, &text),
     };
-    let wish = match if let StoreCommand::Restore(flags) = command { flags.wish() } else { Ok(None) } {
+    let wish = if let StoreCommand::Restore(flags) = command { flags.wish() } else { Ok(None) };
+    let wish = match wish {
         Ok(wish) => wish,
         Err(error) => return fail(MISCONFIGURED, error.message()),
     };

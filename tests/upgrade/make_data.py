@@ -28,8 +28,8 @@ They contain no backups and no answers.
 story of access.py.
 
 `make_data.py --restored PROGRAM` writes only tests/upgrade/data/restored/stopped.tar.gz. It has the `data` of a node
-that was restored, and then wrote a regular and five interim `backups`. In `interrupted`, a restore of the latest one was
-killed while it moved the old files aside. This needs strace.
+that was restored, and then wrote a regular and five interim `backups`. In `interrupted`, a restore of the latest one
+was killed while it moved the old files aside. This needs strace.
 
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
