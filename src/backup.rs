@@ -10,8 +10,9 @@
 //!                                                                 -> no -> rotate -> write -> verify -> rename -> rotate
 //! ```
 //!
-//! The committer notes when a change that no client repeats has come, and the `schedule` then adds an *interim* round to
-//! the regular ones. So does an orderly stop. Interim backups are rotated among themselves.
+//! A change is *lasting* if no client would repeat it, such as a publication. The committer notes its time, and the
+//! `schedule` then adds an *interim* round to the regular ones. So does an orderly stop. Interim backups are rotated among
+//! themselves.
 //!
 //! The rounds run on a thread of their own, for which only a stop waits, and briefly. So a disk that hangs only makes the
 //! backup overdue. A node removes nothing but backups of its own `series`, and only after it has verified a later one.
@@ -42,7 +43,7 @@ use schedule::{Outcome, Round, Schedule};
 pub(crate) use search::{Candidate, Found, search};
 pub(crate) use series::{OtherSeries, name_of_download};
 
-/// The pause between two checks for changes, and that the data folder still has the file of the series.
+/// At this interval in ms, the timer looks for unsaved changes, and checks that the file of the series is still there.
 const LOOK_MS: u64 = 1_000;
 /// A stop waits this many ms for its backup. Docker kills a container after 10 s, and the store has yet to be closed.
 const STOP_MS: u64 = 5_000;
@@ -72,7 +73,8 @@ pub(crate) struct Report {
     /// Why the last round has failed.
     failure: Option<String>,
     schedule: Schedule,
-    /// When the oldest unsaved change has come that the timer has taken from the committer, on the `AwakeClock`.
+    /// The time of the oldest change that a round has yet to save, on the `AwakeClock`. The committer keeps the time of
+    /// changes that have come since the last round began.
     unsaved_ms: Option<u64>,
 }
 
@@ -154,12 +156,12 @@ impl Timer {
         self.report.lock().clone()
     }
 
-    /// Returns when the oldest lasting change has come that no backup has. The caller holds the lock of the `report`.
+    /// Returns the time of the oldest lasting change that is in no backup. The caller holds the lock of the `report`.
     fn unsaved_ms(&self, report: &Report) -> Option<u64> {
         report.unsaved_ms.into_iter().chain(self.commit.status().lasting_change_ms()).min()
     }
 
-    /// Returns the age of the oldest lasting change that no backup has.
+    /// Returns the age of the oldest lasting change that is in no backup.
     pub(crate) fn unsaved_for_ms(&self) -> Option<u64> {
         let unsaved_ms = self.unsaved_ms(&self.report.lock())?;
         Some(self.clock.now_ms().saturating_sub(unsaved_ms))

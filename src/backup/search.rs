@@ -91,7 +91,7 @@ impl Found {
     /// Returns the backup to restore, unless that would be a guess.
     pub(crate) fn choice(&self) -> Option<&Candidate> {
         let entry = |candidate: &&Candidate| candidate.summary.position.as_ref().map(|position| position.entry());
-        // Of equal ones, this is the last, and so the latest.
+        // The candidates are ordered by date, so the latest backup wins a tie.
         let best = self.candidates.iter().max_by_key(entry)?;
         let is_of_same_cluster = |other: &Candidate| {
             let both = best.summary.position.as_ref().zip(other.summary.position.as_ref());

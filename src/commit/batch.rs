@@ -114,7 +114,7 @@ fn is_for_memory(command: &Command) -> bool {
 
 /// Whether a command changes agreed data, apart from the health of instances and from what the node cleans up.
 fn is_lasting(command: &Command, cause: Cause, steps: &[Step]) -> bool {
-    // The history only changes by itself when it is pruned.
+    // A publication also writes a row of another kind. A command that only changes the history is the node's own pruning.
     let is_history = |kind| matches!(kind, RowKind::Revisions | RowKind::TextPieces | RowKind::ChangeSets);
     let counts = |kind: RowKind| kind.is_agreed() && !is_history(kind);
     steps.iter().any(|step| matches!(step, Step::Row { row, .. } if counts(RowKind::of(row))))

@@ -106,7 +106,8 @@ impl Status {
         self.turns.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns when the first change that no client repeats has come since this time was last taken, on the `AwakeClock`.
+    /// Returns the time of the oldest change that no client would repeat, on the `AwakeClock`. Each round of backups takes
+    /// this value, so only the changes since then count.
     pub(crate) fn lasting_change_ms(&self) -> Option<u64> {
         *self.lasting_change_ms.lock()
     }

@@ -1,7 +1,7 @@
 //! Notes in a data folder that its data have come from a backup, so that the node can say so.
 //!
-//! The file is one object of JSON. It also has the time at which a node last ran on the data, as the tail had it then. A
-//! start that finds the same time in the tail is the first one.
+//! The file is one object of JSON. It repeats the time at which a node was last alive, which the import has written to the
+//! tail. A node that serves updates the tail, so both times are only equal at the first start after the import.
 
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(super) fn complete(dir: &Path, report: &mut RestoreReport) {
     let note = folder.read(RESTORED).and_then(|bytes| Ok(serde_json::from_slice::<Note>(&bytes)?));
     let Ok(Note { mut restoration, alive_ms }) = note else { return };
     if report.created && alive_ms.is_some() {
-        // The restored data are gone. If the file stays, it only misleads about the date of the new ones.
+        // The restored store has been lost since, so the note is no longer true. A failure to remove it loses no data.
         let _ = folder.remove(RESTORED);
         return;
     }

@@ -6,13 +6,10 @@ use crate::backup::{Candidate, Found, search};
 use crate::cli::{terminal, time};
 use crate::error::{Error, Result, one_line};
 use crate::model::kind::RowKind;
-use crate::model::plural::counted;
+use crate::model::plural::some_of;
 use crate::settings::Config;
 use crate::store::tools::{self, Job};
 use crate::telemetry::progress::Bar;
-
-/// This many damaged configurations of a backup are named.
-const MAX_BROKEN: usize = 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub(crate) struct RestoreFlags {
@@ -136,10 +133,7 @@ fn plan(dir: &Path, backup: Option<&Candidate>) -> String {
 }
 
 fn facts(Candidate { date_ms, summary, .. }: &Candidate) -> Vec<(&'static str, Vec<String>)> {
-    let mut damage: Vec<String> = summary.broken.iter().take(MAX_BROKEN).cloned().collect();
-    if summary.broken.len() > MAX_BROKEN {
-        damage.push(format!("and {}", counted(summary.broken.len() - MAX_BROKEN, "other")));
-    }
+    let damage = if summary.broken.is_empty() { Vec::new() } else { vec![some_of(&summary.broken)] };
     let shown = summary.kinds.iter().filter(|(kind, _)| !matches!(kind, RowKind::TextPieces | RowKind::RaftPosition));
     let contents: Vec<String> = shown.map(|(kind, rows)| format!("{rows} {}", kind.name_for(*rows))).collect();
     vec![

@@ -10,14 +10,13 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::reading::StoreContent;
+use super::reading::{StoreContent, has_raft_log};
 use crate::model::Row;
 use crate::model::settings::Setting;
-use crate::store::datadir::layout::RAFT_LOG;
 
 /// Returns the note for a backup of `content`, which was read from `dir`. A node without other members gets none.
 pub(super) fn note(dir: &Path, content: &StoreContent) -> Option<String> {
-    let mut note = of_member(content.rows.0.values()).filter(|_| dir.join(RAFT_LOG).exists())?;
+    let mut note = of_member(content.rows.0.values()).filter(|_| has_raft_log(dir))?;
     let checkpoint = content.found.checkpoint.unwrap_or_default();
     let complete = i64::try_from(checkpoint.complete_ms).ok().filter(|ms| *ms > 0);
     if let Some(time) = complete.and_then(|ms| Timestamp::from_millisecond(ms).ok()) {

@@ -8,7 +8,7 @@ use super::incoming::{self, OnRow};
 use super::index::Index;
 use super::kind::{Counts, count};
 use super::merge::Merge;
-use super::reading::{self, PROGRESS_EVERY, check_sound};
+use super::reading::{self, PROGRESS_EVERY, check_sound, has_raft_log};
 use super::{Job, drains, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
@@ -17,7 +17,7 @@ use crate::model::plural::counted;
 use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
 use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
-use crate::store::datadir::layout::{LOCK, RAFT_LOG, TOKEN_KEY};
+use crate::store::datadir::layout::{LOCK, TOKEN_KEY};
 use crate::store::wal::{self, Wal};
 use crate::store::{codec, format1, restoration, token_key, upgrade};
 
@@ -200,7 +200,7 @@ pub(crate) fn check_vacant(job: &Job<'_>) -> Result<()> {
     }
     let has_rows = content.is_some_and(|content| !content.rows.0.is_empty() || !content.found.damage.is_empty());
     // The Raft log of a member would replace the new rows. Nacos has a folder of the same name.
-    if has_rows || job.dir.join(RAFT_LOG).exists() { Err(occupied(job)) } else { Ok(()) }
+    if has_rows || has_raft_log(&job.dir) { Err(occupied(job)) } else { Ok(()) }
 }
 
 fn occupied(job: &Job<'_>) -> Error {
@@ -242,7 +242,7 @@ fn check_mergeable(job: &Job<'_>, rows: u64, merge: bool) -> Result<()> {
 
 /// Fails if the folder has a Raft log and there are `changes` of agreed rows. The next start would undo them.
 fn check_member(job: &Job<'_>, changes: u64) -> Result<()> {
-    if changes == 0 || !job.dir.join(RAFT_LOG).exists() {
+    if changes == 0 || !has_raft_log(&job.dir) {
         return Ok(());
     }
     Err(Error::Setup(format!(

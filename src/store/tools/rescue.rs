@@ -49,7 +49,7 @@ const FIRST_ID: u64 = 1 << 63;
 /// A node needs this many free bytes to begin new generations of its logs.
 pub(super) const SPARE_BYTES: u64 = 4 << 20;
 /// Longest time that the engine may take to close a file.
-const CLOSE_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const CLOSE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the id of the rescue that was interrupted in `dir`, if there is one.
 pub(super) fn interrupted(dir: &Path) -> Option<u64> {

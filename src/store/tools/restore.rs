@@ -17,9 +17,9 @@ use std::fmt;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use super::import::{Imported, import};
+use super::rescue::CLOSE_PATIENCE;
 use super::{Job, Owner};
 use crate::error::{Error, Result};
 use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
@@ -37,8 +37,6 @@ const NEW: &str = "new";
 const OLD: &str = "old";
 /// These names stay in place. A restore must neither end the authentication nor revive a session of the console.
 const STAYING: [&Name; 6] = [LOCK, AUTHENTICATION, LOGOUTS, BEFORE_RESTORE, RESTORE_UNFINISHED, RESTORE_READY];
-/// Longest time that the engine may take to close the imported log.
-const CLOSE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// The result of [`restore`].
 pub(crate) struct Restored {
@@ -162,7 +160,7 @@ fn move_old_aside(folder: &DataDir, ready: &Path) -> io::Result<Option<PathBuf>>
     } else {
         fs::remove_dir(&old)?;
     }
-    // While `old` exists, a repetition would take the new files for old ones.
+    // The end of `old` must be on disk before step 4. Otherwise a start after a power cut would move the new files aside too.
     sync_folder(ready).map(|()| aside)
 }
 

@@ -38,7 +38,8 @@ pub(crate) fn summarize(job: &Job<'_>, file: &Path) -> Result<Summary> {
         }
         Ok(())
     })?;
-    // A single node keeps the position that it has imported, but only a member says that it may be behind.
+    // A single node that was restored from a member's backup still has that member's position. Only the backups of real
+    // members have the note `behind`.
     if header.as_ref().is_none_or(|header| header.behind.is_none()) {
         position = None;
     }
