@@ -2,6 +2,7 @@
 //!
 //! An archive has one file `GROUP/DATAID` for each configuration. The older form may have a file `.meta.yml` that names
 //! their applications. The newer form has a file `.metadata.yml`, which also has their types and descriptions.
+//! Both files also have the tags, in places that Nacos passes over.
 //!
 //! People unpack such an archive, edit it and pack it again. Their systems then add a folder around it and files of
 //! their own, and they spell some names differently. The module `files` undoes that. The texts stay byte for byte.
@@ -23,7 +24,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
 use files::File;
 pub(crate) use files::MAX_UNPACKED_BYTES;
-use manifest::{Item, Strictness};
+use manifest::{Item, OldManifest, Strictness};
 
 const OLD_MANIFEST: &str = ".meta.yml";
 const MANIFEST: &str = ".metadata.yml";
@@ -60,22 +61,21 @@ pub(crate) fn read(bytes: &[u8], max_files: usize) -> Result<Archive> {
     let apps = take(OLD_MANIFEST).transpose().map_err(refused)?;
     match items {
         Some(items) => with_manifest(files, manifest::read(&items, Strictness::Import).map_err(refused)?.items),
-        None => by_names(files, &manifest::read_old(&apps.unwrap_or_default()).map_err(refused)?),
+        None => by_names(files, &OldManifest::read(&apps.unwrap_or_default()).map_err(refused)?),
     }
 }
 
-fn by_names(files: Vec<File>, apps: &HashMap<&str, &str>) -> Result<Archive> {
+fn by_names(files: Vec<File>, manifest: &OldManifest<'_>) -> Result<Archive> {
     let mut archive = Archive::default();
     for file in files {
         let path = file.path.clone();
         match path.split_once('/').filter(|(_, data_id)| !data_id.contains('/')) {
             Some((group, data_id)) => {
-                let app = apps.get(&*manifest::old_name(group, data_id));
                 archive.configurations.push(Packed {
                     group: group.to_owned(),
                     data_id: data_id.to_owned(),
                     kind: None,
-                    details: app.map(|app| (detail::APP, (*app).to_owned())).into_iter().collect(),
+                    details: manifest.details(group, data_id),
                     text: file.into_text()?,
                 });
             }
@@ -129,7 +129,7 @@ pub(crate) fn write(
     }
     if is_newer {
         add(MANIFEST, manifest::write(configurations).as_bytes())?;
-    } else if let Some(apps) = Some(manifest::write_old(configurations)).filter(|apps| !apps.is_empty()) {
+    } else if let Some(apps) = Some(OldManifest::write(configurations)).filter(|apps| !apps.is_empty()) {
         add(OLD_MANIFEST, apps.as_bytes())?;
     }
     zip.finish().map(Cursor::into_inner).map_err(|error| failed(&error))

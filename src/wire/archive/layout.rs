@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::files::File;
 use super::loose::{self, Loose};
-use super::manifest::{self, Item, Manifest, Strictness};
+use super::manifest::{self, Item, Manifest, OldManifest, Strictness};
 use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
 use crate::error::{Error, Result};
-use crate::model::configuration::detail;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 use crate::wire::source::ignored::{self, GitFile, Ignored};
 use crate::wire::source::{self, Choice, Source, Wanted, plain};
@@ -62,7 +61,7 @@ fn arrange<F>(
         Frame::of(manifest_text.as_deref(), &paths, choice, is_export)?;
     let (ignored, of_applications) = (Ignored::new(&protection.unwritten)?, Ignored::new(&protection.of_applications)?);
     let spellings: HashSet<_> = paths.iter().copied().map(files::folded).collect();
-    let (mut items, apps) = (Items::new(items, &files), manifest::read_old(&apps)?);
+    let (mut items, apps) = (Items::new(items, &files), OldManifest::read(&apps)?);
     let (mut bytes, mut ignored_files, mut left_out, mut found) = (0, 0, Vec::new(), Vec::new());
     let grouped = items.grouped(&paths);
     let loose = Loose::of(choice, &paths, &grouped, is_pulled);
@@ -92,7 +91,7 @@ fn arrange<F>(
         if is_ignored {
             continue;
         }
-        let app = apps.get(&*manifest::old_name(group, data_id));
+        let details = apps.details(group, data_id);
         let is_guess = loose.guesses(&path);
         let one = read(file).and_then(|bytes| wanted(&path, item, bytes, is_export));
         let mut one = match one.and_then(|one| if is_guess { loose::check(one, &grouped) } else { Ok(one) }) {
@@ -105,7 +104,7 @@ fn arrange<F>(
         };
         bytes += one.text.len();
         source::check_size(source.texts.len() + 1, bytes)?;
-        one.details.extend(app.map(|app| (detail::APP.to_owned(), (*app).to_owned())));
+        one.details.extend(details.into_iter().map(|(name, value)| (name.to_owned(), value)));
         // An application has written this text, so a mistake in its syntax must not stop an apply.
         source.texts.push(Wanted { is_unchecked: one.is_unchecked || is_only_created, is_only_created, ..one });
     }
@@ -317,6 +316,7 @@ pub(super) fn text_of(path: &str, bytes: Vec<u8>, is_verbatim: bool) -> Result<S
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::configuration::detail;
     use crate::wire::archive::pulled::Earlier;
 
     fn read(files: &[(&str, &[u8])], group: Option<&str>) -> Result<Source> {

@@ -1,7 +1,9 @@
 //! Reads and writes the two files in which an archive describes its configurations.
 
 use std::collections::{HashMap, HashSet};
+use std::fmt::Display;
 
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
@@ -21,6 +23,10 @@ const DETAILS: [(&str, &str); 7] = [
 ];
 /// A folder's manifest shows this many of the [`DETAILS`] even if they are empty.
 const USUAL_DETAILS: usize = 3;
+/// The details that an export keeps in places which Nacos passes over. It doesn't have the keys of encrypted texts.
+const BEYOND_NACOS: [&str; 4] = [detail::TAGS, detail::USE, detail::EFFECT, detail::SCHEMA];
+/// Begins a comment that is a field of an item for nacre. Nacos 1.4 refuses fields that it doesn't know.
+const OWN_FIELD: &str = "# nacre: ";
 /// The fields of an item that are no details.
 const OTHER_FIELDS: [&str; 5] = ["dataId", "group", "type", "verbatim", "check"];
 /// The keys at the top of a manifest.
@@ -150,7 +156,8 @@ pub(super) fn illegal(line: usize, why: &str) -> Error {
 /// Reads `.metadata.yml`. It goes by the events of the parser, so neither deep nesting nor aliases can take memory.
 pub(super) fn read(text: &str, strictness: Strictness) -> Result<Manifest> {
     let (checks_sections, is_strict) = (strictness >= Strictness::Archive, strictness == Strictness::Folder);
-    let mut parser = Parser::new_from_str(text.trim_start_matches(BYTE_ORDER_MARK));
+    let uncommented = with_own_fields(text);
+    let mut parser = Parser::new_from_str(uncommented.trim_start_matches(BYTE_ORDER_MARK));
     let mut manifest = Manifest { is_empty: true, ..Manifest::default() };
     let (mut scalars, mut depth, mut names) = (Vec::new(), 0, HashSet::new());
     // The key at the top whose value is being read, and those before it.
@@ -205,6 +212,18 @@ pub(super) fn read(text: &str, strictness: Strictness) -> Result<Manifest> {
             _ => {}
         }
     }
+}
+
+/// Turns the comments that [`write`] has made of fields back into fields.
+fn with_own_fields(text: &str) -> String {
+    let mut all = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        match line.split_once(OWN_FIELD) {
+            Some((indent, field)) if indent.trim().is_empty() => all.extend([indent, field]),
+            _ => all.push_str(line),
+        }
+    }
+    all
 }
 
 /// Says what is wrong with the `next` key or value of an item.
@@ -289,41 +308,71 @@ pub(super) fn write_whole(Manifest { namespace, ignore, items, .. }: &Manifest) 
     text
 }
 
-/// Writes `.metadata.yml`. It has no tags, because Nacos 1.4 refuses fields that it doesn't know.
+/// Returns the fields of [`BEYOND_NACOS`], each with the name of its detail.
+fn own_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
+    DETAILS.into_iter().filter(|(_, detail)| BEYOND_NACOS.contains(detail))
+}
+
+/// Writes the `.metadata.yml` of an export.
 pub(super) fn write(configurations: &[(&Key, &Content)]) -> String {
     let mut text = String::from(if configurations.is_empty() { "metadata: []\n" } else { "metadata:\n" });
     for (key, content) in configurations {
         let [app, description] =
             [detail::APP, detail::DESCRIPTION].map(|name| content.detail(name).unwrap_or_default());
         let [app, data_id, description, group] = [app, key.data_id(), description, key.group()].map(quoted);
-        let kind = content.kind.name();
-        text += &format!(
-            "- appName: {app}\n  dataId: {data_id}\n  desc: {description}\n  group: {group}\n  type: {kind}\n"
-        );
+        text += &format!("- appName: {app}\n  dataId: {data_id}\n  desc: {description}\n  group: {group}\n");
+        for (field, detail) in own_fields() {
+            text.extend(content.detail(detail).map(|value| format!("  {OWN_FIELD}{field}: {}\n", quoted(value))));
+        }
+        text += &format!("  type: {}\n", content.kind.name());
     }
     text
 }
 
-/// Returns the name under which `.meta.yml` has the application of a configuration.
-pub(super) fn old_name(group: &str, data_id: &str) -> String {
+/// Returns the name under which `.meta.yml` has a field of a configuration.
+fn old_name(group: &str, data_id: &str, field: &str) -> String {
     match data_id.rsplit_once('.') {
-        Some((stem, extension)) => format!("{group}.{stem}~{extension}.app"),
-        None => format!("{group}.{data_id}.app"),
+        Some((stem, extension)) => format!("{group}.{stem}~{extension}.{field}"),
+        None => format!("{group}.{data_id}.{field}"),
     }
 }
 
-/// Reads `.meta.yml`, which has lines `NAME=APPLICATION` in spite of its extension.
-pub(super) fn read_old(text: &str) -> Result<HashMap<&str, &str>> {
-    let lines = lines(text.trim_start_matches(BYTE_ORDER_MARK)).map(str::trim).zip(1..);
-    let pairs = lines.filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
-        line.split_once('=').ok_or_else(|| Error::Input(format!("line {number} of {} has no =", super::OLD_MANIFEST)))
-    });
-    pairs.collect()
-}
+/// What `.meta.yml` says. In spite of its extension, it has lines `NAME=VALUE`. Nacos only looks up the names of the field
+/// `app`. The other values are percent-encoded, because it refuses a line with a second `=`.
+pub(super) struct OldManifest<'a>(HashMap<&'a str, &'a str>);
 
-pub(super) fn write_old(configurations: &[(&Key, &Content)]) -> String {
-    let lines = configurations.iter().filter_map(|(key, content)| {
-        Some(format!("{}={}\r\n", old_name(key.group(), key.data_id()), content.detail(detail::APP)?))
-    });
-    lines.collect()
+impl<'a> OldManifest<'a> {
+    pub(super) fn read(text: &'a str) -> Result<Self> {
+        let lines = lines(text.trim_start_matches(BYTE_ORDER_MARK)).map(str::trim).zip(1..);
+        let pairs = lines.filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
+            line.split_once('=')
+                .ok_or_else(|| Error::Input(format!("line {number} of {} has no =", super::OLD_MANIFEST)))
+        });
+        pairs.collect::<Result<_>>().map(Self)
+    }
+
+    /// Returns the details of one configuration.
+    pub(super) fn details(&self, group: &str, data_id: &str) -> Vec<(&'static str, String)> {
+        let value = |field| self.0.get(&*old_name(group, data_id, field));
+        let mut details = Vec::from_iter(value("app").map(|app| (detail::APP, (*app).to_owned())));
+        for (field, detail) in own_fields() {
+            details.extend(value(field).map(|text| (detail, percent_decode_str(text).decode_utf8_lossy().into())));
+        }
+        details
+    }
+
+    pub(super) fn write(configurations: &[(&Key, &Content)]) -> String {
+        let mut text = String::new();
+        for (key, content) in configurations {
+            let line =
+                |field, value: &dyn Display| format!("{}={value}\r\n", old_name(key.group(), key.data_id(), field));
+            text.extend(content.detail(detail::APP).map(|app| line("app", &app)));
+            for (field, detail) in own_fields() {
+                text.extend(
+                    content.detail(detail).map(|value| line(field, &utf8_percent_encode(value, NON_ALPHANUMERIC))),
+                );
+            }
+        }
+        text
+    }
 }

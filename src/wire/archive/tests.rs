@@ -57,6 +57,31 @@ fn both_forms_come_back_also_after_a_visit_to_windows_or_macos() {
 }
 
 #[test]
+fn tags_come_back_from_places_that_nacos_passes_over() {
+    let key = Key::new("", "G", "a.yml").unwrap();
+    let tags = "a=b|c, 订单\r\n%41 # nacre: type: json";
+    let details = [(detail::TAGS, tags), (detail::SCHEMA, "{}"), (detail::ENCRYPTED_KEY, "k")].into_iter().collect();
+    let content = Content { text: Text::of(TEXT.as_bytes()), kind: Kind::Yaml, details };
+    for is_newer in [false, true] {
+        let bytes = write(&[(&key, &content)], is_newer, |_| Ok(TEXT.into())).unwrap();
+        let mut details = sorted(&bytes).configurations.remove(0).details;
+        details.retain(|(_, value)| !value.is_empty());
+        assert_eq!(details, [(detail::TAGS, tags.to_owned()), (detail::SCHEMA, "{}".to_owned())]);
+        let source = layout::of_archive(&bytes, &crate::wire::source::Choice::default()).unwrap();
+        assert_eq!(source.texts[0].details[detail::TAGS], tags);
+
+        let manifest = files::unpack(&bytes, 9).unwrap().pop().unwrap().into_text().unwrap();
+        if is_newer {
+            let item = &yaml_rust2::YamlLoader::load_from_str(&manifest).unwrap()[0]["metadata"][0];
+            let fields: Vec<_> = item.as_hash().unwrap().keys().map(|field| field.as_str().unwrap()).collect();
+            assert_eq!(fields, ["appName", "dataId", "desc", "group", "type"]);
+        } else {
+            assert!(manifest.lines().all(|line| line.split(['=', '|']).count() == 2), "{manifest}");
+        }
+    }
+}
+
+#[test]
 fn names_in_the_code_pages_of_windows_are_read() {
     for (raw, name) in [(&b"\xc5\xe4\xd6\xc3"[..], "配置"), (b"gr\x94\xe1", "größ")] {
         let mut bytes = zip_of(&[("G/XXXX", b"a")]);
