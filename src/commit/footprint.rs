@@ -122,6 +122,7 @@ fn reach(command: &Command) -> Reach<'_> {
             ConfigurationChange::Prune { .. } | ConfigurationChange::Trim(_) => Reach::Everything,
             ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
             ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => Reach::Everything,
+            ConfigurationChange::Guarded(..) => Reach::Everything,
         },
         Command::Subscriptions(_) | Command::Nothing => Reach::Nothing,
         Command::Install(_) | Command::InstallPiece(_) | Command::Forget(_) => Reach::Everything,

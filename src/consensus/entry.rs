@@ -107,6 +107,7 @@ impl LoggedCommand {
             Self::Configuration(ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..)) => {
                 format::VALUES
             }
+            Self::Configuration(ConfigurationChange::Guarded(..)) => format::GUARDS,
             Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
             Self::Configuration(ConfigurationChange::Apply { .. }) => format::CHANGE_SETS,
             Self::Configuration(ConfigurationChange::EndVariant(..) | ConfigurationChange::Promote(..)) => {

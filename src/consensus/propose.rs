@@ -5,6 +5,9 @@
 //! If the leader can't be reached, the command is sent again until the time limit is reached. It is only repeated if it
 //! is certainly not in the log. Otherwise the command could take effect twice, and the client would get an error such
 //! as "service already exists". When there has been no leader for a long time, commands are refused immediately.
+//!
+//! The leader checks the guard of a command just before it appends the command without it. So the Raft log keeps its
+//! format level. While a member lacks that level, only the proposer checks the guard.
 
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +27,8 @@ use crate::cluster::message::Failure;
 use crate::commit::{self, Author};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
+use crate::model::configuration::{ConfigurationChange, Key};
+use crate::model::format;
 
 /// If a command couldn't be sent to the leader, it is sent again after this pause.
 const LOOK: Duration = Duration::from_millis(50);
@@ -122,6 +127,14 @@ impl Consensus {
             }
             commit::check(&inner.base.registry, &command)?;
         }
+        let command = match command {
+            Command::Configuration(ConfigurationChange::Guarded(_, change))
+                if inner.members.require_level(format::GUARDS).is_err() =>
+            {
+                Command::Configuration(*change)
+            }
+            command => command,
+        };
         let command = EncodedCommand::by(&command, author.as_ref())?;
         // The leader checks this too, unless it is one of the members that are behind.
         inner.members.require_level(command.level())?;
@@ -194,27 +207,43 @@ impl Consensus {
             return read
                 .map_or(Response::NotLeader, |(read, _)| Response::ReadIndex(read.map(|position| position.index)));
         };
-        if let Err(error) = self.check_readable(&command) {
-            tracing::warn!(%error, "a command is not appended to the Raft log");
-            // Nobody has to wait for the entry 0.
-            return Response::Agreed(Err(error).into(), 0);
-        }
         let (done, answer) = oneshot::channel();
-        if inner.writer.try_send(Writing { command, done }).is_err() {
+        let writing = match self.accept(command, done) {
+            Ok(writing) => writing,
+            Err(error) => {
+                tracing::warn!(%error, "a command is not appended to the Raft log");
+                // Nobody has to wait for the entry 0.
+                return Response::Agreed(Err(error).into(), 0);
+            }
+        };
+        if inner.writer.try_send(writing).is_err() {
             return Response::Busy;
         }
         answer.await.unwrap_or_else(|_| Response::Undecided("the node is stopping".to_owned()))
     }
 
-    /// Fails unless every member can read `command`. A member can't skip an entry, so it would stop there for good.
-    fn check_readable(&self, command: &EncodedCommand) -> Result<()> {
-        if command.0.len() > MAX_CHANGE_SET_BYTES || command.command().is_err() {
-            let (leader, level) = (&self.inner.base.network.own, command.level());
-            return Err(Error::Refused(format!(
-                "the leader {leader} can't decode this command of format level {level}"
-            )));
-        }
-        self.inner.members.require_level(command.level())
+    /// Takes the guard off `command`. Fails unless every member can read the rest. A member can't skip an entry, so it
+    /// would stop there for good.
+    fn accept(&self, command: EncodedCommand, done: oneshot::Sender<Response>) -> Result<Writing> {
+        let writing = match command.with_author() {
+            Ok((Command::Configuration(ConfigurationChange::Guarded(seen, change)), author)) => {
+                let guards = change.keys().into_iter().map(|key| (key.clone(), seen)).collect();
+                Writing {
+                    command: EncodedCommand::by(&Command::Configuration(*change), author.as_ref())?,
+                    guards,
+                    done,
+                }
+            }
+            Ok(_) if command.0.len() <= MAX_CHANGE_SET_BYTES => Writing { command, guards: Vec::new(), done },
+            _ => {
+                let (leader, level) = (&self.inner.base.network.own, command.level());
+                return Err(Error::Refused(format!(
+                    "the leader {leader} can't decode this command of format level {level}"
+                )));
+            }
+        };
+        self.inner.members.require_level(writing.command.level())?;
+        Ok(writing)
     }
 
     /// Waits until this node shows an agreed change, so that its client finds it here. A node that can't store never will.
@@ -270,6 +299,8 @@ impl Consensus {
 /// A command that waits until the leader appends it to the Raft log.
 pub(super) struct Writing {
     command: EncodedCommand,
+    /// The command is only appended if these keys have these versions after all earlier entries.
+    guards: Vec<(Key, u64)>,
     done: oneshot::Sender<Response>,
 }
 
@@ -289,12 +320,17 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         while inner.base.raft_log.budget().is_overrun() {
             tokio::time::sleep(LOOK).await;
         }
+        if let Some(refusal) = check_guards(&inner, &first.guards).await {
+            let _ = first.done.send(refusal);
+            continue;
+        }
         let (mut bytes, mut together) = (first.command.0.len(), vec![first]);
         while together.len() < TOGETHER
             && let Ok(next) = writings.try_recv()
         {
             bytes += next.command.0.len();
-            if bytes > MAX_BYTES {
+            // A guard has to see the effects of all commands before it, so its command begins an entry.
+            if bytes > MAX_BYTES || !next.guards.is_empty() {
                 deferred = Some(next);
                 break;
             }
@@ -302,6 +338,25 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         }
         write_together(&inner, together).await;
     }
+}
+
+/// Returns the answer for a command that must not be appended now because of its `guards`.
+async fn check_guards(inner: &super::Inner, guards: &[(Key, u64)]) -> Option<Response> {
+    if guards.is_empty() {
+        return None;
+    }
+    let (raft, last) = {
+        let running = inner.running.read().await;
+        (running.raft.clone(), running.log.last().map(|position| position.index))
+    };
+    // A new leader may have entries that it has not applied yet.
+    let limit = Duration::from_millis(inner.options.write_timeout_ms);
+    if raft.wait(Some(limit)).applied_index_at_least(last, "a guard").await.is_err() {
+        return Some(Response::NotLeader);
+    }
+    let table = inner.base.registry.configurations();
+    let error = guards.iter().find_map(|(key, seen)| table.require_version(key, *seen).err())?;
+    Some(Response::Agreed(Err(error).into(), last.unwrap_or_default()))
 }
 
 async fn write_together(inner: &super::Inner, together: Vec<Writing>) {

@@ -136,6 +136,12 @@ impl Content {
         [("type", self.kind.name())].into_iter().chain(details)
     }
 
+    /// Like [`values`](Self::values), followed by the details that say who reads a variant.
+    pub(crate) fn values_and_rule(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let rule = [detail::BETA_ADDRESSES, detail::EXPRESSION, detail::PRIORITY];
+        self.values().chain(rule.map(|name| (name, self.detail(name).unwrap_or_default())))
+    }
+
     pub(crate) fn detail(&self, name: &str) -> Option<&str> {
         self.details.get(name)
     }

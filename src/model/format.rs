@@ -39,6 +39,8 @@ pub(crate) const VARIANTS: Level = TRIM;
 pub(crate) const MAINTENANCES: Level = 6;
 /// The level that has values, and texts that are filled with them.
 pub(crate) const VALUES: Level = MAINTENANCES;
+/// The level whose leader checks the guard of a change. No guard is stored.
+pub(crate) const GUARDS: Level = MAINTENANCES;
 /// The lowest level that a nacre member must know. Stored data may have any level.
 pub(crate) const FLOOR: Level = 5;
 /// The highest level that this program knows.

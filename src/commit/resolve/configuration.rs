@@ -10,8 +10,8 @@ use crate::model::Row;
 use crate::model::command::Outcome;
 use crate::model::configuration::variant::MAX_VARIANTS;
 use crate::model::configuration::{
-    ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Operation,
-    Record, RecordKey, Revision, Signature, Terms, detail,
+    ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, NumberedPiece, Operation, Record,
+    RecordKey, Revision, Signature, Terms, detail,
 };
 use crate::registry::{Configurations, Registry};
 
@@ -83,6 +83,10 @@ pub(super) fn resolve(visible: Visible<'_>, change: &ConfigurationChange) -> Res
         }
         ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => {
             Err(Refusal::OutdatedValues.about(""))
+        }
+        ConfigurationChange::Guarded(seen, change) => {
+            change.keys().into_iter().try_for_each(|key| table.require_version(key, *seen))?;
+            resolve(visible, change)
         }
     }
 }
@@ -277,11 +281,7 @@ fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition,
         return Err(Refusal::MissingPiece.about(""));
     }
     let old = table.current(key);
-    let own = variant.content.without_rule();
-    let kept =
-        old.iter().flat_map(|old| old.content.details.iter()).filter(|(name, _)| !detail::OF_TEXT.contains(name));
-    let kind = old.as_ref().filter(|_| own.kind == Kind::Text).map_or(own.kind, |old| old.content.kind);
-    let content = Content { details: kept.chain(own.details.iter()).collect(), kind, ..own };
+    let content = variant.content.promoted(old.as_ref().map(|old| &old.content));
     let number = next_number(table, key, by);
     let mut rows = pointers(key, content, old.as_deref(), number, by);
     rows.extend(end(key, &variant, number + 1, by));

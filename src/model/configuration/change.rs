@@ -58,6 +58,9 @@ pub enum ConfigurationChange {
     },
     /// Publishes texts with references. It fails unless the values of their namespaces still have this version.
     Checked(u64, Box<ConfigurationChange>),
+    /// Makes a change only if the keys that it names still have this version, which somebody has been shown. The leader
+    /// checks that, so the Raft log only gets the inner change.
+    Guarded(u64, Box<ConfigurationChange>),
 }
 
 impl ConfigurationChange {
@@ -65,14 +68,28 @@ impl ConfigurationChange {
     pub(crate) fn drafts(&self) -> &[Draft] {
         match self {
             Self::Publish { drafts, .. } | Self::Apply { drafts, .. } => drafts,
-            Self::Checked(_, change) => change.drafts(),
+            Self::Checked(_, change) | Self::Guarded(_, change) => change.drafts(),
             Self::Store(_) | Self::Remove(..) | Self::StopBeta(_) | Self::Prune { .. } | Self::EndDoubt => &[],
             Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } => &[],
         }
     }
 
+    /// Returns the keys whose current texts or variants the command changes.
+    pub(crate) fn keys(&self) -> Vec<&Key> {
+        let published = self.drafts().iter().map(|draft| &draft.key);
+        match self {
+            Self::Publish { .. } => published.collect(),
+            Self::Apply { terms, .. } => published.chain(&terms.removals).collect(),
+            Self::Remove(keys, _) => keys.iter().collect(),
+            Self::StopBeta(key) | Self::EndVariant(key, ..) | Self::Promote(key, ..) => vec![key],
+            Self::Checked(_, change) | Self::Guarded(_, change) => change.keys(),
+            Self::Store(_) | Self::Prune { .. } | Self::EndDoubt | Self::Trim(_) | Self::SetValue { .. } => Vec::new(),
+        }
+    }
+
     pub(crate) fn is_change_set(&self) -> bool {
-        matches!(self, Self::Apply { .. }) || matches!(self, Self::Checked(_, change) if change.is_change_set())
+        matches!(self, Self::Apply { .. })
+            || matches!(self, Self::Checked(_, change) | Self::Guarded(_, change) if change.is_change_set())
     }
 }
 

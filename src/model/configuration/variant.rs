@@ -13,7 +13,7 @@
 use core::cmp::Reverse;
 use core::net::IpAddr;
 
-use super::{Content, detail};
+use super::{Content, Kind, detail};
 use crate::model::Metadata;
 use crate::model::address::ip_of;
 
@@ -184,6 +184,15 @@ impl Content {
     /// Returns this content as a text for all clients.
     pub(crate) fn without_rule(&self) -> Self {
         Self { details: self.details.iter().filter(|(name, _)| !detail::RULE.contains(name)).collect(), ..*self }
+    }
+
+    /// Returns what this variant makes of the `current` text when it is promoted. What it leaves unset stays.
+    pub(crate) fn promoted(&self, current: Option<&Self>) -> Self {
+        let own = self.without_rule();
+        let Some(current) = current else { return own };
+        let kept = current.details.iter().filter(|(name, _)| !detail::OF_TEXT.contains(name));
+        let kind = if own.kind == Kind::Text { current.kind } else { own.kind };
+        Self { details: kept.chain(own.details.iter()).collect(), kind, ..own }
     }
 }
 

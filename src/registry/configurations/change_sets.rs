@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Configurations;
+use crate::error::{Refusal, Result};
 use crate::model::configuration::{ChangeSet, Configuration, Content, Key, Operation, Revision};
 
 impl Configurations {
@@ -21,6 +22,11 @@ impl Configurations {
         let of = |text: &Arc<Configuration>| text.modified.time_us ^ text.content.text.id.start();
         let variants = self.variants(key).iter().fold(0, |all, one| (all ^ of(one)).rotate_left(1));
         self.current(key).as_ref().map_or(0, of) ^ variants
+    }
+
+    /// Fails unless `seen` is still the [`version`](Self::version) of a key.
+    pub(crate) fn require_version(&self, key: &Key, seen: u64) -> Result<()> {
+        if self.version(key) == seen { Ok(()) } else { Err(Refusal::OutdatedPlan.about(&format!("{key} has changed"))) }
     }
 
     /// Returns the entries of a change set that the history still has, in the order of their keys.
