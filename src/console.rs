@@ -29,6 +29,7 @@ mod journal;
 mod landing;
 pub(crate) mod login;
 mod maintenances;
+mod messages;
 mod namespaces;
 mod online;
 mod overview;
@@ -40,6 +41,7 @@ mod services;
 mod switches;
 mod table;
 mod tabs;
+mod templates;
 mod view;
 mod widgets;
 mod words;
@@ -209,7 +211,7 @@ fn frame(view: &View, content: &Content) -> String {
     let page = html! {
         (DOCTYPE)
         html lang=(words.code) data-theme=[view.theme] data-started=(view.console().restart.started_ms)
-            data-away=(words.no_answer) data-restored=(restart::notice(view)) {
+            data-away=(words.no_answer) data-words=(messages::of_script(view)) data-restored=(restart::notice(view)) {
             (head(&content.title, ""))
             body {
                 a.skip href="#main" { (words.skip) }
@@ -351,9 +353,9 @@ fn warnings(view: &View) -> Markup {
         app.members.others().iter().filter(|peer| peer.state == State::Down).map(|peer| peer.address()).collect();
     html! {
         @if let Some(reason) = api::room::store_view(app).failure {
-            p.note.bad #store-failed { span { b { (words.store_failed) } " " (reason) } }
+            p.note.bad #store-failed { span { b { (words.store_failed) } " " (messages::explain(view, &reason)) } }
         } @else if let Some(reason) = app.unready() {
-            p.note.bad #not-ready { span { b { (words.not_ready) } " " (reason) } }
+            p.note.bad #not-ready { span { b { (words.not_ready) } " " (messages::explain(view, &reason)) } }
         }
         @if !down.is_empty() {
             p.note.bad #members-down { span { b { (words.members_down) } " " (down.join(", ")) } }

@@ -23,15 +23,18 @@ mod keep;
 pub(crate) mod listen;
 mod plan;
 pub(crate) mod preload;
+mod preview;
 pub(crate) mod prune;
 pub(crate) mod publish;
 mod removals;
+pub(crate) mod rollback;
 pub(crate) mod search;
 pub(crate) mod syntax;
 pub(crate) mod texts;
 pub(crate) mod transfer;
 pub(crate) mod unknown;
 pub(crate) mod variants;
+pub(crate) mod versions;
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -126,6 +126,7 @@ pub(crate) async fn publish(app: &App, text: Text) -> Result<()> {
         address: ADDRESS,
         named_user: Some(AUTHOR.into()),
         checks: publish::Checks::All,
+        seen: None,
     };
     let publication = Publication { key, text: text.content, kind, details: Metadata::default() };
     publish::publish(app, &by, vec![publication], Condition::Overwrite).await.map(drop)

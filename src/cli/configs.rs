@@ -1,4 +1,4 @@
-//! Carries out `nacre configs`, which prints, checks, compares, applies, pulls and undoes configurations.
+//! Carries out `nacre configs`, which shows, checks, compares, applies, pulls, undoes and rolls back configurations.
 //!
 //! The command reads its source, and the server makes the plan (`api::configurations::change_sets`). An apply sends the
 //! same request once more, with the tokens of the plan that it has shown.
@@ -6,6 +6,9 @@
 mod check;
 pub(crate) mod flags;
 mod get;
+mod history;
+mod listeners;
+mod name;
 mod pull;
 mod screen;
 mod server;
@@ -16,7 +19,7 @@ use std::io;
 
 use serde_json::json;
 
-use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags};
+use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags, WaitFlags};
 use crate::error::{Error, Refusal, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::plural::counted;
@@ -26,12 +29,13 @@ use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
 use crate::wire::source::{Choice, Source};
 use screen::Screen;
 use server::Server;
+use wait::Watch;
 
 /// How many configurations of a namespace `list` names. The answer has their content too, so it could be large.
 const NAMES_SHOWN: usize = 20;
 
-/// Runs a subcommand. The verdict is bad if `check` or `diff` finds something, if `get` finds nothing, if
-/// somebody declines or overtakes an apply, or if listeners stay behind.
+/// Runs a subcommand. The verdict is bad if `check` or `diff` finds something, if a named configuration is
+/// missing, if somebody declines or overtakes a plan, or if listeners stay behind.
 ///
 /// # Errors
 /// The flags or the source are wrong, a key is refused, or the server can't be used.
@@ -39,7 +43,12 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
-        ConfigsCommand::Get { data_id, group, filled } => get::run(flags, group.as_deref(), data_id, *filled),
+        ConfigsCommand::Get { name, filled } => get::run(flags, name, *filled),
+        ConfigsCommand::History(name) => history::list(flags, name),
+        ConfigsCommand::Rollback { name, version, force, wait } => {
+            history::roll_back(flags, name, *version, *force, wait, &mut screen)
+        }
+        ConfigsCommand::Listeners(name) => listeners::run(flags, name),
         ConfigsCommand::Check(source) => check::run(sources::to_check(flags, source)?, &mut screen),
         ConfigsCommand::Diff { source, prune, no_gitignore } => {
             let options = Options { prune: *prune, read_only: true, ..options };
@@ -140,7 +149,22 @@ fn apply(
     screen: &mut Screen,
 ) -> Result<Verdict> {
     request.options.message.clone_from(&change.message);
-    let mut plan = server.plan(&mut request)?;
+    let plan = server.plan(&mut request)?;
+    carry_out(server, flags, plan, &change.wait, screen, |plan| {
+        request.options.seen = Some(plan.entries.iter().map(|entry| entry.token.clone()).collect());
+        Ok(server.apply(&request)?.change_set)
+    })
+}
+
+/// Shows a plan, asks, and lets `send` make its changes. That returns the number of the change set, if it knows one.
+fn carry_out(
+    server: &Server,
+    flags: &ConfigsFlags,
+    mut plan: Plan,
+    wait: &WaitFlags,
+    screen: &mut Screen,
+    send: impl FnOnce(&Plan) -> Result<Option<u64>>,
+) -> Result<Verdict> {
     screen.asks(!flags.yes && !plan.changes_nothing());
     screen.plan(&plan);
     if let Err(error) = check_refusals(&plan) {
@@ -153,11 +177,10 @@ fn apply(
         screen.result(plan, false, json!({}));
         return Ok(Verdict::Bad);
     }
-    let watch = change.wait.then(|| wait::Watch::begin(server, &plan)).transpose()?;
+    let watch = wait.wait.then(|| Watch::begin(server, &plan)).transpose()?;
     if changes {
-        request.options.seen = Some(plan.entries.iter().map(|entry| entry.token.clone()).collect());
-        match server.apply(&request) {
-            Ok(applied) => plan.change_set = applied.change_set,
+        match send(&plan) {
+            Ok(change_set) => plan.change_set = change_set,
             Err(error) if Refusal::of(&error) == Some(Refusal::OutdatedPlan) => {
                 screen.remark(error.message());
                 screen.result(plan, false, json!({ "conflict": error.message() }));
@@ -171,7 +194,7 @@ fn apply(
         screen.result(plan, changes, json!({}));
         return Ok(Verdict::Good);
     };
-    let (count, behind) = watch.finish(change.timeout);
+    let (count, behind) = watch.finish(wait.timeout);
     screen.listeners(count, &behind);
     screen.result(plan, changes, json!({ "listeners": count, "behind": behind }));
     Ok(Verdict::of(behind.is_empty()))

@@ -4,6 +4,7 @@
 //! Every form on this page calls `v1/auth/users`, `v1/auth/roles` or `v1/auth/permissions`. The page only offers what
 //! these calls allow. For example, it can't delete an administrator, because the API refuses that.
 
+mod losses;
 pub(super) mod steps;
 
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use crate::auth::patterns;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::account::ADMIN_ROLE;
 use crate::model::settings::User;
+use losses::Losses;
 
 /// The actions that a permission may allow, in the notation of the API: read, write, or both.
 const ACTIONS: [&str; 3] = ["r", "w", "rw"];
@@ -77,8 +79,9 @@ fn may_change(view: &View) -> bool {
 
 fn users(view: &View) -> Accounts {
     let words = view.words;
+    let losses = Losses::of(view);
     let row = |(name, _): &(Arc<str>, User)| {
-        let values = field_values([("username", &**name)]);
+        let values = field_values([("username", &**name), ("lost", &losses.describe(name, None))]);
         let stays = api::accounts::is_permanent_admin(&view.app, name);
         html! {
             tr id=(element_id(&["user", name])) {
@@ -117,7 +120,7 @@ fn user_dialogs(view: &View) -> Markup {
     let fields = html! { (user_name("")) (new_password(view, "newPassword")) p { (words.tokens_end) } };
     let title = html! { (words.new_password) ": " output name="username" {} };
     let password = Dialog::new("password", title, "PUT v1/auth/users", fields, words.save);
-    let fields = html! { (user_name("")) p { (words.delete_user_effect) } };
+    let fields = html! { (user_name("")) p { (words.delete_user_effect) } (Losses::output()) };
     let title = html! { (words.delete_user) " " output name="username" {} };
     let delete = Dialog::new("delete", title, "DELETE v1/auth/users", fields, words.delete);
     html! { (add.draw(view)) (password.draw(view)) (delete.draw(view)) }
@@ -125,8 +128,10 @@ fn user_dialogs(view: &View) -> Markup {
 
 fn roles(view: &View) -> Accounts {
     let words = view.words;
+    let losses = Losses::of(view);
     let row = |(role, user): &(Arc<str>, Arc<str>)| {
-        let values = field_values([("role", &**role), ("username", &**user)]);
+        let values =
+            field_values([("role", &**role), ("username", &**user), ("lost", &losses.describe(user, Some(role)))]);
         html! {
             tr id=(element_id(&["role", role, user])) {
                 td.long { (role) }
@@ -163,7 +168,7 @@ fn role_dialogs(view: &View) -> Markup {
         (suggestions("users", users.iter().map(|(name, _)| (&**name, ""))))
     };
     let add = Dialog::new("add", html! { (words.bind_role) }, "POST v1/auth/roles", fields, words.bind);
-    let fields = html! { (hidden([("role", ""), ("username", "")])) p { (words.unbind_effect) } };
+    let fields = html! { (hidden([("role", ""), ("username", "")])) p { (words.unbind_effect) } (Losses::output()) };
     let title = html! { (words.unbind) ": " output name="role" {} ", " output name="username" {} };
     let unbind = Dialog::new("unbind", title, "DELETE v1/auth/roles", fields, words.unbind);
     html! { (add.draw(view)) (unbind.draw(view)) }

@@ -37,6 +37,8 @@ pub(super) static ICON: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("icon.svg", File::Icon, include_str!("icon.svg")));
 pub(super) static TEXTS: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("texts.js", File::Script, include_str!("configurations/texts.js")));
+pub(super) static DRAFT: LazyLock<Asset> =
+    LazyLock::new(|| Asset::new("draft.js", File::Script, include_str!("configurations/draft.js")));
 pub(super) static PLAN: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("plan.js", File::Script, include_str!("configurations/plan.js")));
 pub(super) static VALUES: LazyLock<Asset> =

@@ -76,7 +76,7 @@ pub(super) fn draw(view: &View) -> Markup {
                 }
             }
             div.in {
-                @if let Some(trouble) = trouble { p.note.bad lang="en" { (trouble) } }
+                @if let Some(trouble) = trouble { p.note.bad { (super::messages::explain(view, &trouble)) } }
                 @if let Some(last) = backups::last_restore(&view.app) { (last_restore(view, &last)) }
                 @if let Some(timer) = timer { (facts(view, timer)) }
                 @else { p { (own.how) } pre tabindex="0" { "nacre.backup.dir=/mnt/backups/nacre" } }

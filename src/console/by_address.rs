@@ -1,5 +1,6 @@
 //! Draws the search result for an IP address. It lists the instances with this address in all services that the user
 //! may read. One process often provides many services, and this page can take all of its instances offline at once.
+//! Below them, the journal says what has happened at the address, also to instances that are gone.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use super::table::{actions_head, paginate, table};
 use super::view::View;
 use super::widgets::{element_id, namespace_badge, number};
 use super::words::fill;
-use super::{Content, maintenances, online};
+use super::{Content, configurations, journal, maintenances, online};
 use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
@@ -50,17 +51,20 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
     let title = fill(words.instances_at, &[&address]);
     let main = html! {
         div.head { div {
-            h1 { (title) }
+            h1.long { (title) }
             p { (fill(words.instances_found, &[&number(found.len()), &number(service_count)])) }
         } }
         section.card {
             @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (words.no_instance_there) } } }
             @else {
-                @if has_actions { header.ticked-only { (online::form(words, None)) } }
+                @if has_actions { header.ticked-only { (online::form(words)) } }
                 (table(heads, rows)) footer { (footer) }
             }
         }
         (maintenances::card(view, |one| is_at(one, address)))
+        (journal::at_address(view, address, found.is_empty()))
+        p { a href=(view.href("clients", &[("filter", address)])) { (words.clients_there) } }
+        (configurations::contents::offer(view, address))
         @if has_actions { (online::dialog(view)) }
     };
     Content::new(title, main)
@@ -76,14 +80,14 @@ fn is_at(maintenance: &Maintenance, address: &str) -> bool {
 fn row(view: &View, service: &Service, slot: &Slot, has_actions: bool) -> Markup {
     let key = service.key();
     let (words, instance, port) = (view.words, slot.shown(), slot.port().to_string());
-    let toggle = online::Toggle::new(key, slot, &instance);
+    let toggle = online::Toggle::new(view, key, online::count_usable(service), slot, &instance);
     let may_write = has_actions && view.may_for(WRITE, key);
     let kind = if slot.is_ephemeral() { "ephemeral" } else { "persistent" };
     html! {
         tr id=(element_id(&["found", &key.namespace, &key.name, slot.cluster(), slot.ip(), &port, kind])) {
             @if may_write { (toggle.checkbox()) } @else if has_actions { td {} }
             td.long.name { a href=(view.service_href(key, "")) { (key.plain_name()) } (namespace_badge(view, key)) }
-            td { small { (key.group()) } }
+            td.group { small { (key.group()) } }
             (address_cell(view, key, slot))
             td data-label=(words.cluster) { (slot.cluster()) }
             td { (state_of(view, service, slot, &instance).1) }

@@ -2,6 +2,7 @@
 //! everything that each of its clients uses.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use maud::{Markup, html};
@@ -33,10 +34,17 @@ pub(super) fn question(view: &View) -> Question {
     Question::Machines(Machines {
         visible: Visible { namespace: view.namespace.as_str().into(), has_idle },
         reader: view.user.clone().filter(|_| view.app.auth.guards(Area::Console)),
-        only: view.params().given("ip").map(Host::parse),
+        only: view.params().given("ip").map(host_in),
         // A machine may match by a client of another member, so no member can filter by itself.
         limit: if filter(view).is_empty() { needed_rows(view) } else { usize::MAX },
     })
+}
+
+/// Returns the machine of an address, which may have a port as that of a connection has.
+fn host_in(address: &str) -> Host {
+    address
+        .parse()
+        .map_or_else(|_| Host::parse(address), |with_port: SocketAddr| Host::Ip(with_port.ip().to_canonical()))
 }
 
 fn filter(view: &View) -> String {
@@ -46,7 +54,7 @@ fn filter(view: &View) -> String {
 pub(super) fn draw(view: &View) -> Content {
     let words = view.words;
     if let Some(ip) = view.params().given("ip") {
-        return one_machine(view, &Host::parse(ip));
+        return one_machine(view, &host_in(ip));
     }
     let text = filter(view);
     let part = Part::new(&text);
@@ -198,9 +206,9 @@ pub(super) fn facts(view: &View, member: &str, client: &Connection) -> Markup {
 }
 
 fn one_machine(view: &View, host: &Host) -> Content {
-    let (words, found) = (view.words, view.survey.machines.get(host));
+    let words = view.words;
     let mut all = Vec::new();
-    for (member, user) in found.into_iter().flatten() {
+    for (member, user) in view.survey.machines.values().flatten() {
         all.extend(user.uses.iter().map(|used| (Some(used), user, member)));
         if user.uses.is_empty() {
             all.push((None, user, member));
@@ -218,15 +226,15 @@ fn one_machine(view: &View, host: &Host) -> Content {
         section.card.machine {
             @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (gaps::nobody(view, words.client_left)) } } }
             @else {
-                (table(heads, html! { @for (used, user, member) in shown { (use_row(view, *used, user, member)) } }))
+                (table(heads, html! { @for (used, user, member) in shown { (use_row(view, host, *used, user, member)) } }))
                 footer { (footer) }
             }
         }
     };
-    Content { title: host.to_string(), main, status: if found.is_some() { Status::Found } else { Status::Missing } }
+    Content { title: host.to_string(), main, status: if all.is_empty() { Status::Missing } else { Status::Found } }
 }
 
-fn use_row(view: &View, used: Option<&(Used, bool)>, user: &User, member: &str) -> Markup {
+fn use_row(view: &View, host: &Host, used: Option<&(Used, bool)>, user: &User, member: &str) -> Markup {
     let words = view.words;
     html! {
         tr {
@@ -235,7 +243,9 @@ fn use_row(view: &View, used: Option<&(Used, bool)>, user: &User, member: &str) 
             } @else {
                 td.soft colspan="3" { (words.uses_nothing) }
             }
-            td.long.rest data-label=(words.application) { (application(words, &user.app)) " " small { (user.agent) } }
+            td.long.rest data-label=(words.application) { (application(words, &user.app)) " " small { (user.agent) }
+                @if user.host != *host { small { (words.machine) " " a.mono href=(href(view, &user.host)) { (user.host) } } }
+            }
             td.when {
                 @if let Some((address, since_ms)) = user.connection {
                     code { (address) @if view.app.is_member() { " → " (member) } }

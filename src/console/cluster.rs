@@ -8,11 +8,11 @@ use std::sync::Arc;
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::Content;
 use super::table::{filters, search_field};
 use super::view::View;
 use super::widgets::{Severity, copyable, duration, number, status};
 use super::words::fill;
+use super::{Content, messages};
 use crate::api::members::{GroupState, group_state, owners, waiting_changes};
 use crate::auth::Area;
 use crate::http::console::NACOS_VERSION;
@@ -85,6 +85,13 @@ fn tiles(view: &View, group: &GroupState, members: &[Member]) -> Markup {
     let copies: usize = waiting.iter().map(|(_, copies)| copies).sum();
     let receivers: Vec<&str> =
         waiting.iter().filter(|(_, copies)| *copies > 0).map(|(address, _)| address.as_str()).collect();
+    // Nothing is queued for a member that doesn't answer, so an empty queue says nothing about it.
+    let absent: Vec<String> = members.iter().filter(|one| one.state != State::Up).map(Member::address).collect();
+    let replication = match (copies, absent.is_empty()) {
+        (_, false) => fill(words.not_replicated, &[&absent.join(", ")]),
+        (0, true) => words.all_replicated.to_owned(),
+        (_, true) => fill(words.copies_for, &[&receivers.join(", ")]),
+    };
     html! {
         div.tiles {
             (tile(words.leader, html! { strong.mono.long { (group.leader.as_deref().unwrap_or(words.none)) } }, &fill(words.term, &[&group.term])))
@@ -101,7 +108,7 @@ fn tiles(view: &View, group: &GroupState, members: &[Member]) -> Markup {
             (tile(
                 words.replication,
                 html! { strong { (number(copies)) " " small { (words.copies) } } },
-                &if copies == 0 { words.all_replicated.to_owned() } else { fill(words.copies_for, &[&receivers.join(", ")]) },
+                &replication,
             ))
         }
     }
@@ -167,7 +174,7 @@ fn member_line(view: &View, group: Option<&GroupState>, member: &Member, (servic
                 }
                 span {
                     (status(severity(member.state), member::state_word(member.state)))
-                    @if let Some(trouble) = view.app.trouble_of(&member.address()) { small { (trouble) } }
+                    @if let Some(trouble) = view.app.trouble_of(&member.address()) { small { (messages::explain(view, &trouble)) } }
                     @if member.failures > 0 { small { (fill(words.failed_calls, &[&member.failures])) } }
                 }
                 span { small { (words.raft_role) } (role) }

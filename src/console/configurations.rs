@@ -5,11 +5,14 @@
 //! carry every character. A page names the text instead, and the script `texts.js` fetches it as JSON.
 //!
 //! ```text
-//!  page -> texts.js -> GET configuration-text -> editor.js (CodeMirror) -> POST v1/cs/configs with casMd5
-//!                                             -> worker.js (differences), POST v1/cs/syntax
+//!  page -> texts.js -> GET configuration-text -> editor.js (CodeMirror), worker.js (differences)
+//!       -> draft.js -> POST v1/cs/syntax, and the publication
+//!       -> plan.js  -> the plan of an import, a clone, an undo, a rollback or a promotion, and then that change
 //! ```
 //!
-//! The differences of two texts are computed in the browser, so no text can make them a burden for the node. The
+//! Each change names the version of what the user has seen, so it does what its dialog has shown, or nothing.
+//!
+//! The differences on a page are computed in the browser, so no text can make a refresh a burden for the node. The
 //! libraries are two bundles in `libraries/`, which the browser only loads when it needs them.
 //!
 //! The routes of these pages only require a login. The use cases of [`crate::api::configurations`] check the rights for
@@ -17,6 +20,7 @@
 
 mod change_sets;
 mod compare;
+pub(super) mod contents;
 pub(super) mod editor;
 pub(super) mod found;
 mod history;
@@ -33,17 +37,18 @@ mod words;
 
 use maud::{Markup, html};
 
-use super::assets::{CODEMIRROR, EDITOR, PARSERS, TEXTS, WORKER};
+use super::assets::{CODEMIRROR, DRAFT, EDITOR, PARSERS, TEXTS, WORKER};
 use super::form::{Dialog, hidden};
 use super::view::{View, in_namespace};
 use super::widgets::{number, size};
 use super::words::fill;
-use super::{Content, Status};
+use super::{Content, Status, messages};
 use crate::api;
 use crate::auth::access::ADMIN;
 use crate::error::Error;
 use crate::model::Durability;
 use crate::model::configuration::{Key, Signature};
+use stored::Stored;
 
 /// The paths of the pages about configurations.
 pub(super) const PAGES: [&str; 3] = ["configurations", "configuration", "editor"];
@@ -55,7 +60,7 @@ pub(super) fn script(view: &View) -> Markup {
             script #texts type="module" src=(TEXTS.link()) data-editor=(EDITOR.link()) data-worker=(WORKER.link())
                 data-codemirror=(CODEMIRROR.link()) data-parsers=(PARSERS.link())
                 data-words=(words::of_script(view)) data-phrases=(words::of_codemirror(view)) {}
-            @if view.page != "editor" { (plan::dialog(view)) }
+            @if view.page == "editor" { script type="module" src=(DRAFT.link()) {} } @else { (plan::dialog(view)) }
         }
     }
 }
@@ -114,6 +119,11 @@ fn key_fields(key: &Key) -> Markup {
     hidden([("tenant", key.namespace()), ("group", key.group()), ("dataId", key.data_id())])
 }
 
+/// Draws the hidden fields of a change that is refused if the configuration is no longer as the page shows it.
+fn guarded_fields(stored: &Stored) -> Markup {
+    html! { (key_fields(&stored.key)) (hidden([("seen", &*stored.seen.to_string())])) }
+}
+
 fn breadcrumbs(view: &View, group: Option<&str>) -> Markup {
     html! {
         p.crumbs.long {
@@ -137,7 +147,7 @@ fn refusal(view: &View, error: &Error) -> Content {
         Error::Input(_) | Error::Refused(_) => own.no_such,
         _ => own.unavailable,
     };
-    absent(view, title, &error.to_string())
+    absent(view, title, &messages::explain(view, error.message()))
 }
 
 fn absent(view: &View, title: &str, reason: &str) -> Content {

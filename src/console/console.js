@@ -1,6 +1,6 @@
 // The script of the web console. It refreshes the open page, sends forms to the API, and handles theme, language and shortcuts.
-const LOOK_MS = 500, LOOKS = 4, AWAY_MS = 250, NOTICE_MS = 10_000, NAMED = 3, YEAR_S = 31536000;
-const root = document.documentElement;
+const LOOK_MS = 500, LOOKS = 4, AWAY_MS = 250, NOTICE_MS = 10_000, DOUBLE_CLICK_MS = 500, NAMED = 3, YEAR_S = 31536000;
+const root = document.documentElement, notices = JSON.parse(root.dataset.words);
 const ours = { "Nacre-Console": "1" }; // A page of another origin can't send this header, so it protects against forged requests.
 
 // ---- Times ---------------------------------------------------------------------------------------------------------
@@ -58,8 +58,9 @@ async function refresh() {
   const answer = await fetch(address, { headers: ours });
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   const login = ({ body }) => body.classList.contains("login") && (body.dataset.user ?? "");
-  if (login(page) !== login(document)) return location.reload(); // The user has logged in or out.
+  if (login(page) !== login(document)) return hasTypedText() ? askForLogin(page) : location.reload(); // The user has logged in or out.
   if (!page.documentElement.dataset.started) throw new Error("a proxy answers");
+  document.querySelector("#login")?.remove();
   if (address !== location.href || number !== asked) return; // A later request is under way, so this answer is outdated.
   localize(page);
   const { started } = root.dataset;
@@ -73,6 +74,31 @@ async function refresh() {
   goneSince = 0;
   document.dispatchEvent(new Event("refreshed"));
 }
+
+const hasTypedText = () => document.querySelector("dialog[open]") || document.querySelector("#draft")?.isChanged?.();
+
+/** Shows the form of the login `page` in a dialog, so that the page below keeps its text. */
+function askForLogin(page) {
+  if (document.querySelector("#login")) return; // The user may have closed it to copy that text.
+  const dialog = Object.assign(document.createElement("dialog"), { id: "login", className: "login", ariaLabel: page.title });
+  dialog.append(page.querySelector("form"));
+  for (const link of dialog.querySelectorAll("a")) link.target = "_blank"; // It leads to an identity provider.
+  refuse(dialog.firstChild, { message: notices.loginEnded });
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+/** Throws if a request has failed because the login has ended, and asks for a new one. */
+async function requireLogin() {
+  await refresh().catch(() => {});
+  const dialog = document.querySelector("#login");
+  if (!dialog) return;
+  if (!dialog.open) dialog.showModal();
+  throw { message: "" }; // The dialog says why.
+}
+
+// The user may have logged in in another tab.
+addEventListener("focus", () => document.querySelector("#login") && refresh().catch(() => {}));
 
 /** Checks whether the node answers, and throws an error if not. */
 async function ping() {
@@ -156,18 +182,32 @@ function keyChanges(form, fields) {
   });
 }
 
-/** Calls the API and returns its answer. If the API refuses the call, this throws the message of the API. */
-async function call(api, parameters, { headers, body } = {}) {
+/** Returns messages of the node in the words and the language of the console. */
+async function explain(messages) {
+  const body = new URLSearchParams({ content: JSON.stringify(messages) });
+  const asked = fetch("messages", { method: "POST", headers: ours, body }).then((answer) => answer.json());
+  return asked.catch(() => messages.map((message) => notices.untranslated.replace("{}", () => message)));
+}
+
+/** Returns the fault of a refused call: the `message` for people, and the `reason` in the words of the API. */
+async function faultOf({ status, statusText, headers }, text) {
+  const reason = (text.startsWith("{") && JSON.parse(text).message) || text.replace(/^caused: |;$/g, "") || statusText;
+  const [message] = root.dataset.started ? await explain([reason]) : [notices.untranslated.replace("{}", () => reason)];
+  return { message, reason, status, wait: headers.get("Retry-After"), isOutdated: /^(nothing was applied, because|Cas publish fail)/.test(reason) };
+}
+
+/** Calls the API and returns its answer. It throws a fault if the API refuses the call, or if the answer `isLost`. */
+async function call(api, parameters, { headers, body, signal } = {}) {
   const [method, path] = api.split(" ");
-  const inQuery = method === "DELETE" || body;
-  const answer = await fetch(inQuery ? `${path}?${parameters}` : path, { method, headers: { ...ours, ...headers }, body: inQuery ? body : parameters });
-  const text = await answer.text();
+  const inQuery = method === "DELETE" || body, options = { method, headers: { ...ours, ...headers }, body: inQuery ? body : parameters, signal };
+  const lose = () => { throw { message: notices.unanswered, reason: "", isLost: true }; };
+  const answer = await fetch(inQuery ? `${path}?${parameters}` : path, options).catch(lose), text = await answer.text().catch(lose);
+  if ([502, 504].includes(answer.status)) lose(); // Only a proxy sends these.
   // Some operations of the API refuse a request with the status 200.
   const refused = !answer.ok || text === "false" || (text.startsWith('{"code"') && !text.startsWith('{"code":200'));
   if (!refused) return text;
-  const { code, message } = text.startsWith("{") ? JSON.parse(text) : {};
-  const reason = message || text.replace(/^caused: |;$/g, "") || answer.statusText;
-  throw { message: reason, code, status: answer.status, wait: answer.headers.get("Retry-After") };
+  if (answer.status === 403 && path !== "login") await requireLogin();
+  throw await faultOf(answer, text);
 }
 
 /** Shows in the form why the API has refused it. With `wait`, the form is blocked for this number of seconds. */
@@ -178,10 +218,37 @@ function refuse(form, { message, status, wait }) {
   if (!note) return say(text, "bad", NOTICE_MS);
   note.ariaLive = typeof wait === "number" ? "off" : "assertive"; // A screen reader should not read out every second of the countdown.
   note.textContent = text;
-  note.hidden = wait === 0;
+  note.hidden = wait === 0 || !text;
   for (const button of form.querySelectorAll("button.main")) button.disabled = wait > 0;
   if (wait > 0) setTimeout(() => refuse(form, { message, status, wait: wait - 1 }), 1000);
 }
+
+const sending = new WeakSet();
+
+/**
+ * Does the `work` of a form, unless that is still under way, and shows why it has failed. Rows may move up meanwhile, so the
+ * buttons of the page that change something at once ignore the pointer for the time of a double click.
+ */
+async function once(form, work) {
+  if (sending.has(form)) return;
+  sending.add(form);
+  form.classList.add("sending");
+  document.body.classList.add("settling");
+  setTimeout(() => document.body.classList.remove("settling"), DOUBLE_CLICK_MS);
+  try { await work(); } catch (fault) {
+    refuse(form, fault);
+    form.querySelector("[role=alert]")?.scrollIntoView({ block: "nearest" }); // The dialog may be longer than the window.
+  }
+  form.classList.remove("sending");
+  sending.delete(form);
+}
+
+// The second click of a double click may hit another control, such as one in the dialog that the first has opened.
+document.addEventListener("click", (event) => {
+  if (event.detail < 2 || !event.target.closest("button:not([data-switches], .text *), dialog label")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, true);
 
 /** Returns the rows that a button changes: its own row, or all selected rows of the table. */
 function rowsOf(form, button) {
@@ -201,13 +268,13 @@ async function enable(form, button, each, reason = "") {
   try {
     await set(enabled);
   } catch (fault) {
-    say(fault.message === "instance not found" ? form.dataset.gone : fault.message, "bad", NOTICE_MS);
+    say(fault.reason === "instance not found" ? form.dataset.gone : fault.message, "bad", NOTICE_MS);
     return refresh();
   }
   await refresh();
   say(`${said}: ${addresses(each)}`, "good", NOTICE_MS);
   const undo = Object.assign(document.createElement("button"), { type: "button", className: "small", textContent: form.dataset.undo });
-  undo.onclick = async () => { say(""); await set(!enabled); await refresh(); };
+  undo.onclick = () => once(undo, async () => { say(""); await set(!enabled); await refresh(); });
   document.querySelector("#said").append(" ", undo);
 }
 
@@ -220,53 +287,58 @@ function toggle(form, button) {
   const each = rows.map((row) => ({ identity: new URLSearchParams(row.dataset.each ?? row.value), isMaintenance: "maintenance" in row.dataset }));
   if (!each.length) return refresh();
   if (button.value === "true") return enable(form, button, each);
-  const dialog = document.querySelector("#offline"), serving = Number(form.dataset.serving);
-  dialog.querySelector("[data-last]").hidden = !(serving > 0 && rows.filter((row) => "serves" in row.dataset).length >= serving);
+  const dialog = document.querySelector("#offline"), note = dialog.querySelector("[data-services]");
+  const warn = () => {
+    const byService = Map.groupBy(rows.filter((row) => row.dataset.serves), (row) => row.dataset.service);
+    note.textContent = [...byService].filter(([, own]) => own.length >= own[0].dataset.serves).map(([name]) => name).join(", ");
+    note.closest("p").hidden = !note.textContent;
+    return note.textContent;
+  };
+  warn();
   dialog.querySelector("[data-addresses]").textContent = addresses(each.slice(0, NAMED)) + (each.length > NAMED ? ` … (${each.length})` : "");
   const asked = button.cloneNode(); // A refresh may turn the button into the opposite one.
-  senders.offline = ({ elements: { until, reason } }) => {
+  senders.offline = async ({ elements: { until, reason } }) => {
+    await verify(note.textContent, warn);
     dialog.close();
     return enable(form, asked, each.map((one) => ({ ...one, isMaintenance: until.value === "online" })), reason.value);
   };
   open(dialog);
 }
 
-/** Sends `form` with its function in `senders`. Its button is blocked meanwhile, because large texts take a while. */
-async function sendWith(sender, form, button) {
-  button.disabled = true;
-  try { await sender(form); } catch (fault) {
-    refuse(form, fault);
-    form.querySelector("[role=alert]").scrollIntoView({ block: "center" }); // The dialog may be longer than the window.
-  }
-  button.disabled = false;
+/** Throws if the warning that a dialog has `shown` is outdated. `redraw` takes it anew from the page, and returns it. */
+async function verify(shown, redraw) {
+  await requireLogin();
+  const warning = redraw();
+  if (warning && warning !== shown) throw { message: notices.meanwhile };
 }
 
-document.addEventListener("submit", async (event) => {
-  const form = event.target, button = event.submitter;
-  if (!form.dataset.api) return;
-  event.preventDefault();
-  if (form.id === "batch") return toggle(form, button);
-  const sender = senders[form.closest("dialog")?.id];
-  if (sender) return sendWith(sender, form, button);
-  const again = form.querySelector("[data-repeats]");
-  if (again && again.value !== form.elements[again.dataset.repeats].value) return refuse(form, { message: again.dataset.differs });
+/** Sends a form as its attributes say. */
+async function send(form) {
+  const again = form.querySelector("[data-repeats]"), warning = form.querySelector("[data-verified]");
+  if (again && again.value !== form.elements[again.dataset.repeats].value) throw { message: again.dataset.differs };
+  if (warning) await verify(warning.value, () => (warning.value = JSON.parse(rowButton.dataset.fills)[warning.name]));
+  const fields = parameters(form);
   try {
-    const fields = parameters(form);
     for (const [api, values] of [[form.dataset.api, fields], ...keyChanges(form, fields)]) await call(api, values);
-    if (form.querySelector("[type=password]")) form.reset(); // Passwords must not stay in the page.
-    form.closest("dialog")?.close();
-    if (form.dataset.then) {
-      const then = new URL(form.dataset.then, location.href);
-      for (const name of form.dataset.carries?.split(" ") ?? []) if (fields.get(name)) then.searchParams.set(name, fields.get(name));
-      location.href = then;
-      return;
-    }
-    await refresh();
   } catch (fault) {
     // The API sometimes answers only `false`. The form then contains the message.
-    if (fault.message === "false") fault.message = form.querySelector("[data-taken]")?.dataset.taken ?? fault.message;
-    refuse(form, fault);
+    throw fault.reason === "false" ? { message: form.querySelector("[data-taken]")?.dataset.taken ?? fault.message } : fault;
   }
+  if (form.querySelector("[type=password]")) form.reset(); // Passwords must not stay in the page.
+  form.closest("dialog")?.close();
+  if (form.dataset.api === "POST logout") return location.reload(); // Nothing may stay behind a dialog.
+  if (!form.dataset.then) return refresh().catch(() => {}); // live() shows that the node doesn't answer.
+  const then = new URL(form.dataset.then, location.href);
+  for (const name of form.dataset.carries?.split(" ") ?? []) if (fields.get(name)) then.searchParams.set(name, fields.get(name));
+  location.href = then;
+}
+
+document.addEventListener("submit", (event) => {
+  const { target: form, submitter } = event;
+  if (!form.dataset.api) return;
+  event.preventDefault();
+  const sender = form.id === "batch" ? toggle : senders[form.closest("dialog")?.id] ?? send;
+  once(form, () => sender(form, submitter));
 });
 
 /** Checks fields with `data-asks` while the user types: against their pattern, and with a call that tells whether the value is taken. */
@@ -336,12 +408,15 @@ const switches = {
   all(box) { for (const one of document.querySelectorAll("[name=each]")) one.checked = box.checked; },
 };
 
-/** The values of the row whose button was pressed last. One dialog may open another one for the same row. */
-let row = {};
+/** The button of a row that was pressed last, and its values then. One dialog may open another one for the same row. */
+let rowButton, row = {};
 
-function open(dialog, values) {
+function open(dialog, button) {
   dialog.querySelector("form[data-api]")?.reset();
-  if (values) row = JSON.parse(values);
+  if (button?.dataset.fills) {
+    rowButton = button;
+    row = JSON.parse(button.dataset.fills);
+  }
   if (dialog.querySelector("output")) { // The dialog belongs to a row, so its fields start with the values of the row.
     for (const field of dialog.querySelectorAll("input, output, textarea")) {
       if (field.name in row) field.value = field.defaultValue = row[field.name];
@@ -370,7 +445,7 @@ document.addEventListener("click", ({ target }) => {
   const one = target.closest("[data-opens], [data-closes], [data-copies], [data-switches]");
   if (!one) return;
   if ("closes" in one.dataset) one.closest("dialog").close();
-  if (one.dataset.opens) open(document.getElementById(one.dataset.opens), one.dataset.fills);
+  if (one.dataset.opens) open(document.getElementById(one.dataset.opens), one);
   if (one.dataset.copies) copy(one);
   switches[one.dataset.switches]?.(one);
 });

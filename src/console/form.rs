@@ -6,7 +6,8 @@
 //! text area with `data-lines` become a JSON object too. With `data-changed`, the script sends only the fields that the
 //! user has changed, so that two people who edit the same instance do not undo each other's changes.
 //! For the same reason, only the changed and removed keys of a text area with `data-by-key` are sent, to the path in
-//! this attribute.
+//! this attribute. An `output` with `data-verified` is a warning from the row of the dialog. The script looks at the row again
+//! before it sends the form, and asks once more if the warning has changed.
 
 use maud::{Markup, html};
 

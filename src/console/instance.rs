@@ -98,8 +98,8 @@ fn state(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Ma
             header {
                 h2 { (words.instance) }
                 @if view.may_write() { div.end {
-                    (online::form(words, Some(service.counts().serving)))
-                    (online::Toggle::new(service.key(), slot, instance).button(words))
+                    (online::form(words))
+                    (online::Toggle::new(view, service.key(), online::count_usable(service), slot, instance).button(words))
                     (edits::button(view, slot, instance))
                 } }
             }

@@ -1,6 +1,6 @@
 //! Draws the journal: the page of all changes, and the box with the latest ones on the overview.
 
-mod details;
+pub(super) mod details;
 pub(super) mod incidents;
 mod lines;
 pub(super) mod misses;
@@ -11,11 +11,11 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
-use super::Content;
 use super::table::{filters, search_field};
 use super::view::View;
 use super::widgets::{DATE_AND_TIME, size, time};
 use super::words::fill;
+use super::{Content, messages};
 use crate::api::journal::{self, Filter, Page};
 use crate::auth::access::ADMIN;
 use crate::error::Result;
@@ -34,8 +34,8 @@ fn page(view: &View, filter: Filter) -> Result<Page> {
 }
 
 /// Draws what was read, or why it could not be read.
-fn or_reason<T>(read: Result<T>, draw: impl FnOnce(T) -> Markup) -> Markup {
-    read.map_or_else(|error| html! { div.empty { p { (error.message()) } } }, draw)
+fn or_reason<T>(view: &View, read: Result<T>, draw: impl FnOnce(T) -> Markup) -> Markup {
+    read.map_or_else(|error| html! { div.empty { p { (messages::explain(view, error.message())) } } }, draw)
 }
 
 /// Draws a field for a moment. The script converts it between the time zone of the browser and Unix ms.
@@ -56,6 +56,7 @@ pub(super) fn draw(view: &View) -> Content {
         user: None,
         name_part,
         user_part,
+        address: params.given("ip").map(|address| address.trim().to_owned()),
         size: PAGE_SIZE,
         ..filter
     });
@@ -64,6 +65,7 @@ pub(super) fn draw(view: &View) -> Content {
     let fields = html! {
         (search_field(view, "name", 18, own.name_contains))
         (search_field(view, "user", 10, own.user))
+        (search_field(view, "ip", 16, own.instance_address))
         select name="kind" aria-label=(own.kind) {
             option value="" { (own.all_kinds) }
             @for kind in Kind::ALL { (option("kind", kind.word(), lines::kind(own, *kind))) }
@@ -81,8 +83,9 @@ pub(super) fn draw(view: &View) -> Content {
             h1 { (words.journal) }
             p { (own.about) " " (fill(own.size_of, &[&size(condition.bytes), &size(condition.limit_bytes)])) }
         } }
-        (filters(view, &["name", "user", "kind", "in", "from", "to", "before", "after"], fields))
-        section.card #entries { (or_reason(found, |page| listing(view, &page, from_ms.or(to_ms)))) }
+        (filters(view, &["name", "user", "ip", "kind", "in", "from", "to", "before", "after"], fields))
+        // A search by address may read the whole journal, so it isn't repeated every two seconds.
+        section.card #entries data-still[params.given("ip").is_some()] { (or_reason(view, found, |page| listing(view, &page, from_ms.or(to_ms)))) }
     };
     Content::new(words.journal, main)
 }
@@ -110,7 +113,27 @@ pub(super) fn recent(view: &View) -> Markup {
     html! {
         section.card #events {
             header { h2 { (own.recent) } span.end { a href=(view.href("journal", &[])) { (own.view_all) } } }
-            (or_reason(found, |page| lines::list(view, &page.entries, RECENT_LINES)))
+            (or_reason(view, found, |page| lines::list(view, &page.entries, RECENT_LINES)))
+        }
+    }
+}
+
+/// Draws the latest entries about instances at `address`. A thorough search may read the whole journal, so the page stays
+/// still then.
+pub(super) fn at_address(view: &View, address: &str, is_thorough: bool) -> Markup {
+    let own = words::of(view);
+    let filter =
+        Filter { address: Some(address.to_owned()), is_quick: !is_thorough, size: RECENT_LINES, ..Filter::default() };
+    let none = if is_thorough { own.no_entries } else { own.nothing_recent };
+    let draw = |page: Page| {
+        html! {
+            @if page.entries.is_empty() { p.in.soft { (none) } } @else { (lines::table(view, &page.entries)) }
+        }
+    };
+    html! {
+        section.card #entries data-still[is_thorough] {
+            header { h2 { (own.at_address) } span.end { a href=(view.href("journal", &[("ip", address)])) { (own.view_all) } } }
+            (or_reason(view, page(view, filter), draw))
         }
     }
 }
@@ -120,7 +143,7 @@ pub(super) fn warnings(view: &View) -> Markup {
     let own = words::of(view);
     html! {
         @if let Some(reason) = journal::condition(&view.app).failure {
-            p.note #journal-failed { span { b { (own.in_memory) } " " (reason) } }
+            p.note #journal-failed { span { b { (own.in_memory) } " " (messages::explain(view, &reason)) } }
         }
         @if view.app.alarms.notifications.failure().is_some() {
             p.note #notify-failed { span { b { (own.undelivered) } " " (own.undelivered_hint) " " code { "nacre notify test" } } }

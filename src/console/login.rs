@@ -3,13 +3,14 @@
 //! When a page needs a login, the node answers with the login form at the same address and with status 200. The script
 //! `console.js` sends the form and then loads the address again, so users arrive at the page that they asked for. The
 //! form reveals neither the version of the node, nor any numbers, nor when the node was started.
+//! If a login ends while a page has typed text, the script shows that form in a dialog instead.
 
 use maud::{DOCTYPE, Markup, html};
 
 use super::form::{Dialog, field};
 use super::view::View;
 use super::words::fill;
-use super::{Content, Status, assets, head, landing, redirect, requested_page};
+use super::{Content, Status, assets, head, landing, messages, redirect, requested_page};
 use crate::api::accounts::{self, outsiders};
 use crate::error::{Error, Result};
 use crate::http::auth::oidc::{self, TO_CONSOLE};
@@ -61,7 +62,7 @@ pub(super) fn at_provider(
             section.card {
                 (brand(TO_CONSOLE))
                 p.note.bad { (view.words.login_failed) }
-                p lang="en" { (error.message()) }
+                p { (messages::explain(&view, error.message())) }
                 a.button.main href=(TO_CONSOLE) { (view.words.back_to_login) }
             }
         };
@@ -117,7 +118,7 @@ fn brand(root: &str) -> Markup {
 fn bare(view: &View, root: &str, card: &Markup) -> String {
     let page = html! {
         (DOCTYPE)
-        html lang=(view.words.code) data-theme=[view.theme] {
+        html lang=(view.words.code) data-theme=[view.theme] data-words=(messages::of_script(view)) {
             (head(view.words.log_in, root))
             body.login data-user=[&view.user] { main { (card) } }
         }
@@ -139,7 +140,7 @@ pub(super) fn not_allowed(view: &View) -> Content {
 pub(super) fn button(view: &View) -> Markup {
     html! {
         @if let Some(user) = &view.user {
-            button.quiet type="button" data-opens="user" title=(view.words.user) { (user) }
+            button.quiet.user type="button" data-opens="user" title=(view.words.user) { span { (user) } }
         }
     }
 }

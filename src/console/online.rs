@@ -12,6 +12,7 @@ use super::form::{Dialog, field};
 use super::view::View;
 use super::words::Words;
 use crate::api::instances::lists::Slot;
+use crate::api::services::Service;
 use crate::model::maintenance::MAX_REASON_CHARS;
 use crate::model::{Instance, ServiceKey};
 
@@ -24,12 +25,20 @@ pub(super) struct Toggle {
     address: String,
     is_enabled: bool,
     is_under_maintenance: bool,
-    /// True if clients use the instance now: it is healthy and online.
-    is_serving: bool,
+    /// What the warning about the last usable instance calls the service.
+    service: String,
+    /// The number of usable instances in the service, if this is one of them.
+    serves: Option<usize>,
+}
+
+/// Returns the number of instances to which clients would send requests.
+pub(super) fn count_usable(service: &Service) -> usize {
+    service.slots().iter().filter(|slot| slot.is_usable()).count()
 }
 
 impl Toggle {
-    pub(super) fn new(key: &ServiceKey, slot: &Slot, instance: &Instance) -> Self {
+    /// `usable` is the result of [`count_usable`].
+    pub(super) fn new(view: &View, key: &ServiceKey, usable: usize, slot: &Slot, instance: &Instance) -> Self {
         let port = slot.port().to_string();
         let identity = [
             ("namespaceId", &*key.namespace),
@@ -43,15 +52,16 @@ impl Toggle {
             address: format!("{}:{port}", slot.ip()),
             is_enabled: instance.enabled,
             is_under_maintenance: slot.is_under_maintenance(),
-            is_serving: instance.healthy && instance.enabled,
+            service: [&*view.labels.shown(&key.namespace), key.group(), key.plain_name()].join("/"),
+            serves: if slot.is_usable() { Some(usable) } else { None },
         }
     }
 
     /// Draws the cell with the checkbox that selects the row.
     pub(super) fn checkbox(&self) -> Markup {
         html! {
-            td { input type="checkbox" name="each" form="batch" value=(self.identity) data-enabled=(self.is_enabled) data-serves[self.is_serving]
-                data-maintenance[self.is_under_maintenance] aria-label=(self.address); }
+            td { input type="checkbox" name="each" form="batch" value=(self.identity) data-enabled=(self.is_enabled) data-serves=[self.serves]
+                data-service=(self.service)                data-maintenance[self.is_under_maintenance] aria-label=(self.address); }
         }
     }
 
@@ -63,22 +73,21 @@ impl Toggle {
 
 /// Draws the form with the buttons that take all selected instances offline or online. The page hides the buttons while
 /// no row is selected.
-///
-/// The number `serving` says how many instances clients can use now. The dialog warns before the last one goes offline.
-pub(super) fn form(words: &Words, serving: Option<usize>) -> Markup {
+pub(super) fn form(words: &Words) -> Markup {
     html! {
-        form #batch .ticked data-api="PATCH v1/ns/instance" data-serving=[serving] data-undo=(words.undo)
+        form #batch .ticked data-api="PATCH v1/ns/instance" data-undo=(words.undo)
             data-gone=(words.left_meanwhile) {
             (button(words, false, None)) " " (button(words, true, None))
         }
     }
 }
 
-/// Draws the dialog that takes the chosen instances offline. The script writes their addresses into its heading.
+/// Draws the dialog that takes the chosen instances offline. The script writes their addresses into its heading, and
+/// warns of each service that would lose its last usable instance.
 pub(super) fn dialog(view: &View) -> Markup {
     let words = view.words;
     let fields = html! {
-        p.note.bad data-last hidden { (words.none_left) }
+        p.note.bad.long data-last hidden { span { (words.none_left) br; b data-services {} } }
         fieldset.choices {
             legend { (words.offline_how_long) }
             label { input type="radio" name="until" value="restart" checked; (words.until_restart) }
@@ -100,6 +109,7 @@ fn button(words: &Words, to_enable: bool, row: Option<&Toggle>) -> Markup {
         if to_enable { (words.put_online, words.put_back_online) } else { (words.take_offline, words.taken_offline) };
     html! {
         button.small form="batch" name="enabled" value=(to_enable) data-said=(done) data-each=[row.map(|row| &row.identity)]
-            data-serves[row.is_some_and(|row| row.is_serving)] data-maintenance[row.is_some_and(|row| row.is_under_maintenance)] { (text) }
+            data-serves=[row.and_then(|row| row.serves)] data-service=[row.map(|row| &row.service)]
+            data-maintenance[row.is_some_and(|row| row.is_under_maintenance)] { (text) }
     }
 }

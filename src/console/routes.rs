@@ -7,13 +7,13 @@ mod tests;
 
 use std::sync::{Arc, LazyLock};
 
-use super::{assets, configurations, login};
+use super::{assets, configurations, login, messages};
 use crate::api::App;
 use crate::auth::access::{Access, LOGGED_IN, OPEN, READ, READ_ACCOUNTS, READ_NAMESPACE};
 use crate::http::auth::oidc;
 use crate::http::backup;
 use crate::http::router::Router;
-use crate::http::routes::{self, Route, get};
+use crate::http::routes::{self, Route, get, post};
 
 /// All routes of a node. The index of a route in this list is also the index of its request counter.
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| [routes::table(), table()].concat());
@@ -30,6 +30,7 @@ fn table() -> Vec<Route> {
         page("/configuration", LOGGED_IN),
         page("/editor", LOGGED_IN),
         get("/configuration-text", configurations::text::answer, LOGGED_IN).page(login::refused),
+        post("/messages", messages::answer, LOGGED_IN).page(login::refused),
         page("/journal", LOGGED_IN),
         page("/restart", LOGGED_IN),
         // Only a page accepts the cookie of a plain link, which lets the browser write the file as it arrives.
@@ -41,6 +42,7 @@ fn table() -> Vec<Route> {
         get("/console.css", assets::style, OPEN),
         get("/console.js", assets::script, OPEN),
         get("/texts.js", |_| assets::TEXTS.answer(), OPEN),
+        get("/draft.js", |_| assets::DRAFT.answer(), OPEN),
         get("/plan.js", |_| assets::PLAN.answer(), OPEN),
         get("/values.js", |_| assets::VALUES.answer(), OPEN),
         get("/editor.js", |_| assets::EDITOR.answer(), OPEN),

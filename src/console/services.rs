@@ -87,6 +87,7 @@ pub(super) fn draw(view: &View) -> Content {
         }
         (filters(view, &["q", "group"], fields))
         (configurations::found::draw(view, name))
+        @if !name.is_empty() { (configurations::contents::offer(view, name)) }
         section.card #services {
             @if shown.is_empty() { (nothing_found(view, all.is_empty(), name)) }
             @else { (services_table(view, &sorting, shown)) footer { (footer) } }
@@ -166,7 +167,7 @@ fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
                     Some(Trouble::Dead | Trouble::Unhealthy) | None => {},
                 }
             }
-            td { small { (key.group()) } }
+            td.group { small { (key.group()) } }
             td { (health_bar(words, summary, former_size)) }
             td.num data-label=(words.clusters) { (summary.counts.clusters) }
             td.num data-label=(words.subscribers) { @match subscribers(view, summary) { 0 => (words.unknown), count => (number(count)) } }

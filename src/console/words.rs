@@ -1,8 +1,6 @@
 //! Contains all texts of the console in English and Chinese. The Chinese texts use the terms of Nacos' own console.
 
-use std::fmt::Display;
-
-use crate::model::plural;
+pub(super) use super::templates::fill;
 
 /// Defines the type [`Words`] and one value of it for each language, from lines in the form `name: "English" /
 /// "Chinese";`. A text without a translation doesn't compile.
@@ -72,6 +70,10 @@ words! {
     add: "Add" / "添加";
     edit: "Edit" / "编辑";
     undo: "Undo" / "撤销";
+    unanswered: "The server has not answered. A change may have been made all the same, so check that before you repeat it." / "服务器没有响应。变更可能已经生效，请先确认再重试。";
+    untranslated: "{}" / "服务器消息：{}";
+    login_ended: "Your login has ended. Log in again, and what you have typed is kept." / "登录已失效。重新登录后，已输入的内容会保留。";
+    changed_meanwhile: "Something has changed meanwhile, so nothing was done. Read this dialog again, and confirm it once more." / "期间情况发生了变化，因此未执行操作。请重新阅读此对话框，然后再次确认。";
     left_meanwhile: "This instance is no longer registered." / "该实例已离开。";
     too_long: "Too long to be edited here. The API can change it." / "内容过长，无法在此编辑，请使用 API 修改。";
     actions: "Actions" / "操作";
@@ -217,7 +219,8 @@ words! {
     remove_filters: "Show all services" / "查看全部服务";
     instances_at: "Instances at {}" / "地址为 {} 的实例";
     instances_found: "{} {instance|instances} in {} {service|services}" / "{1} 个服务中的 {0} 个实例";
-    no_instance_there: "No instance has this address." / "没有此地址的实例。";
+    clients_there: "Look for this address among the clients" / "在客户端中查找此地址";
+    no_instance_there: "No instance has this address now." / "当前没有此地址的实例。";
 
     new_service: "New service" / "创建服务";
     create: "Create" / "创建";
@@ -441,7 +444,8 @@ words! {
     role_hint: "A new name makes a new role." / "输入新名称即创建新角色。";
     unbind: "Unbind" / "解绑";
     unbind_more: "Unbind …" / "解绑……";
-    unbind_effect: "If nobody else has this role, its permissions are deleted with it." / "如果没有其他用户拥有此角色，其权限会一并删除。";
+    unbind_effect: "The user loses the permissions of this role." / "该用户将失去此角色的权限。";
+    permissions_go: "Nobody else has these roles, so their permissions are deleted too:" / "没有其他用户拥有以下角色，因此其权限将一并删除：";
     admin_role_stays: "The admin role can't be unbound" / "管理员角色不能变更";
     permissions: "Permissions" / "权限管理";
     new_permission: "Add a permission" / "添加权限";
@@ -475,6 +479,7 @@ words! {
     replication: "Waiting for replication" / "等待同步";
     copies: "updates" / "项变更";
     copies_for: "to {}" / "目标：{}";
+    not_replicated: "may be missing on {}" / "{} 可能缺少变更";
     all_replicated: "all members have all changes" / "所有节点数据一致";
     no_majority: "There is no majority." / "没有多数派。";
     no_majority_effect: "Settings and persistent instances are read-only until another member returns. Ephemeral instances are not affected. If the others are lost for good, stop this one and run: nacre store go-on-alone" / "在其他节点恢复之前，设置和持久化实例只读。临时实例不受影响。如果其他节点永久丢失，请停止本节点并运行：nacre store go-on-alone";
@@ -554,40 +559,3 @@ words! {
 /// A function that selects one text in the language of the user, such as `|words| words.registered`. Constants contain
 /// such functions, because the language is only known when a page is drawn.
 pub(super) type Text = fn(&Words) -> &'static str;
-
-/// Replaces each `{}` in `text` by the next value. When a translation needs the values in another order, it contains
-/// their indexes, such as `{1}`. `{row|rows}` takes the form that fits the value before it, or else the first value.
-pub(super) fn fill(text: &str, values: &[&dyn Display]) -> String {
-    let mut filled = String::new();
-    let (mut rest, mut next) = (text, 0_usize);
-    while let Some((before, (place, after))) =
-        rest.split_once('{').and_then(|(before, from)| Some((before, from.split_once('}')?)))
-    {
-        filled.push_str(before);
-        if let Some((one, many)) = place.split_once('|') {
-            let is_one = values.get(next.saturating_sub(1)).is_some_and(plural::is_one);
-            filled.push_str(if is_one { one } else { many });
-            rest = after;
-            continue;
-        }
-        let at = place.parse().unwrap_or(next);
-        if let Some(value) = values.get(at) {
-            filled.push_str(&value.to_string());
-        }
-        (rest, next) = (after, next + 1);
-    }
-    filled + rest
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_are_inserted_in_order_or_by_index() {
-        assert_eq!(fill("{} of {} up", &[&1, &"three"]), "1 of three up");
-        assert_eq!(fill("{1} 个中 {0} 个", &[&1, &3]), "3 个中 1 个");
-        assert_eq!(fill("{its|all} {} {row|rows} of {} {user|users}", &[&2, &1]), "all 2 rows of 1 user");
-        assert_eq!(fill("nothing", &[]), "nothing");
-    }
-}

@@ -96,7 +96,9 @@ fn rule<'c>(call: &'c Call<'_>) -> Result<Option<Rule<'c>>> {
 pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     let named_user = call.params.given("src_user").or(call.params.given("srcUser")).map(str::to_owned);
     let checks = if has(call, "force", "true") { Checks::Forced } else { Checks::All };
-    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user, checks })
+    let seen = call.params.given("seen").map(str::parse).transpose();
+    let seen = seen.map_err(|_| Error::Input("seen must be the token of a plan".into()))?;
+    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user, checks, seen })
 }
 
 /// Reads `casMd5`. Nacos only has the header, but a condition must never be dropped.

@@ -306,7 +306,7 @@ fn patch(path: &'static str, handler: Handler, access: Access) -> Route {
     Route::new(Method::PATCH, path, handler, access)
 }
 
-fn post(path: &'static str, handler: Handler, access: Access) -> Route {
+pub(crate) fn post(path: &'static str, handler: Handler, access: Access) -> Route {
     Route::new(Method::POST, path, handler, access)
 }
 

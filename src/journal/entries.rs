@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backlog::Step;
 use super::database::{Database, VERSION_WITH_MORE_KINDS, damage, signed, unsigned};
+use crate::model::address;
 use crate::model::journal::{Action, Entry, Kind, Subject, Why};
 use crate::model::pattern::Part;
 
@@ -50,6 +51,10 @@ pub(crate) struct Filter {
     /// What the filters of the console ask of the name and the user.
     pub(crate) name_part: Part,
     pub(crate) user_part: Part,
+    /// The address of an instance, as `ip` or `ip:port`. No index has it, so the search reads one entry after the other.
+    pub(crate) address: Option<String>,
+    /// Whether a search by address ends after the latest entries.
+    pub(crate) is_quick: bool,
     /// The first and the last time, in Unix ms.
     pub(crate) from_ms: Option<u64>,
     pub(crate) to_ms: Option<u64>,
@@ -330,9 +335,10 @@ impl Database {
         let mut page = Page { last: self.marks.last_id, kept_from_ms, instances_from_ms, ..Page::default() };
         let from_ms = signed(filter.from_ms.unwrap_or_default());
         let to_ms = filter.to_ms.map_or(i64::MAX, signed);
-        let mut ids = match filter.after {
-            Some(after) => self.following(&mut search, after, (from_ms, to_ms), &mut page.last)?,
-            None => self.newest(&mut search, from_ms, start)?,
+        let mut ids = match (&filter.address, filter.after) {
+            (Some(address), _) => self.at_address(&mut search, address, from_ms, start)?,
+            (None, Some(after)) => self.following(&mut search, after, (from_ms, to_ms), &mut page.last)?,
+            (None, None) => self.newest(&mut search, from_ms, start)?,
         };
         if ids.len() > filter.size {
             ids.truncate(filter.size);
@@ -376,6 +382,32 @@ impl Database {
             }
             if ids.len() >= search.filter.size {
                 break;
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Like [`newest`](Self::newest), for the entries about instances at `typed`.
+    fn at_address(&self, search: &mut Search<'_>, typed: &str, from_ms: i64, start: Position) -> Result<Vec<i64>> {
+        // SQLite passes over most entries by a part that all spellings have. Those of IPv6 only share the bracket.
+        let host = address::ip_of(typed).or_else(|| address::ip_of(typed.rsplit_once(':')?.0));
+        let part = host.map(|ip| if ip.is_ipv4() { ip.to_string() } else { "[".into() }).unwrap_or_default();
+        let mut statement = self.connection()?.prepare_cached(
+            "SELECT * FROM (SELECT id, subject, instance FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 \
+             AND ?2 AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4) WHERE instr(instance, ?5)",
+        )?;
+        let limit = if search.filter.is_quick { LATEST } else { i64::MAX };
+        let mut rows = statement.query(params![from_ms, start.0, start.1, limit, part])?;
+        let mut ids = Vec::new();
+        while ids.len() <= search.filter.size
+            && let Some(row) = rows.next()?
+        {
+            let (host, port) = text(row, 2)?.rsplit_once(':').unwrap_or_default();
+            if port.parse().is_ok_and(|port| address::names(typed, host, port))
+                && search.wants(self, row.get(1)?)?
+                && search.shows(self, row.get(1)?, row.get(0)?)?
+            {
+                ids.push(row.get(0)?);
             }
         }
         Ok(ids)

@@ -63,6 +63,12 @@ pub(crate) fn canonical(host: &str) -> Cow<'_, str> {
     ip_of(host).map_or_else(|| host.to_ascii_lowercase(), |ip| ip.to_string()).into()
 }
 
+/// Whether `typed` names a host and a port, either as `ip` or as `ip:port`, in any spelling.
+pub(crate) fn names(typed: &str, host: &str, port: i32) -> bool {
+    let is_with_port = |(its_host, its_port): (&str, &str)| its_port.parse() == Ok(port) && is_same(its_host, host);
+    is_same(typed, host) || typed.rsplit_once(':').is_some_and(is_with_port)
+}
+
 /// Whether two texts are spellings of the same host.
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
     one == other || canonical(one) == canonical(other)

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use super::digest;
-use crate::model::address::is_same;
+use crate::model::address::names;
 use crate::model::command::Presumption;
 use crate::model::fact::SAME_BEAT_MS;
 use crate::model::stored::KeyRef;
@@ -175,8 +175,7 @@ impl Slot {
 
     /// Whether `address` names this instance, either as `ip` or as `ip:port`, in any spelling.
     pub(crate) fn is_at(&self, address: &str) -> bool {
-        let is_with_port = |(host, port): (&str, &str)| port.parse() == Ok(self.port) && is_same(host, &self.ip);
-        is_same(address, &self.ip) || address.rsplit_once(':').is_some_and(is_with_port)
+        names(address, &self.ip, self.port)
     }
 
     /// Whether the instance is ephemeral. An ephemeral instance is removed when its client sends no more heartbeats.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::configuration::Original;
 use super::source::{Choice, Source};
+use crate::model::configuration::Content;
 
 /// The beginning of the error for a body that can't be read, also if it is from a later release.
 pub(crate) const WRONG_JSON: &str = "the body is not the JSON that this route takes";
@@ -95,6 +96,9 @@ pub(crate) struct Entry {
     pub(crate) namespace: String,
     pub(crate) group: String,
     pub(crate) data_id: String,
+    /// The variant that the entry is about. Only the plans of a rollback and a promotion have such entries.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) variant: Option<String>,
     pub(crate) action: Action,
     /// Differs as soon as the key or what is wanted of it changes.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -134,6 +138,20 @@ pub(crate) struct Field {
     pub(crate) after: Option<String>,
 }
 
+impl Field {
+    /// Returns the type, the details and the parts of a rule that differ, without their values unless `has_values`.
+    pub(crate) fn between(before: &Content, after: &Content, has_values: bool) -> Vec<Self> {
+        let mut fields = Vec::new();
+        for ((name, before), (_, after)) in before.values_and_rule().zip(after.values_and_rule()) {
+            if before != after {
+                let [before, after] = [before, after].map(|value| has_values.then(|| value.to_owned()));
+                fields.push(Self { name: name.to_owned(), before, after });
+            }
+        }
+        fields
+    }
+}
+
 /// One line in the list of change sets.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -148,6 +166,22 @@ pub(crate) struct Listed {
     pub(crate) new: u32,
     pub(crate) changed: u32,
     pub(crate) removed: u32,
+}
+
+/// One line in the list of a configuration's versions. It describes what a change has published.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Version {
+    pub(crate) version: u64,
+    /// This and the next three fields are `None` for the text from before the oldest entry of the history.
+    pub(crate) change: Option<String>,
+    pub(crate) time_ms: Option<u64>,
+    pub(crate) user: Option<String>,
+    pub(crate) address: Option<String>,
+    pub(crate) variant: Option<String>,
+    /// The size of the text in bytes. It is `None` after a removal.
+    pub(crate) size: Option<usize>,
+    pub(crate) is_current: bool,
 }
 
 /// The clients that listen to some keys, on all members.
@@ -169,6 +203,12 @@ pub(crate) struct Listener {
     pub(crate) key: String,
     pub(crate) address: String,
     pub(crate) app: String,
+    /// Name and version of the client's library.
+    #[serde(default)]
+    pub(crate) agent: String,
+    /// The variant that the client is meant to read.
+    #[serde(default)]
+    pub(crate) variant: Option<String>,
     /// Whether the client has the text that it would read now.
     pub(crate) is_current: bool,
 }

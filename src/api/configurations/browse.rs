@@ -18,6 +18,13 @@ pub(crate) fn current(app: &App, admitted: &Admitted, key: &Key) -> Result<Optio
     Ok(app.registry.configurations().current(key))
 }
 
+/// Returns the version of a key, by which a change can say what its author has seen. It has to be read before all that is
+/// shown, so that a change in between makes it outdated.
+pub(crate) fn version(app: &App, admitted: &Admitted, key: &Key) -> Result<u64> {
+    check_readable(app, admitted, key)?;
+    Ok(app.registry.configurations().version(key))
+}
+
 /// Returns the removed configurations of a namespace that the caller may read, the latest first. This is slow work.
 pub(crate) fn removed(app: &App, admitted: &Admitted, namespace: &str) -> impl Iterator<Item = Key> {
     app.registry.configurations().removed(namespace).into_iter().filter(|key| may(app, admitted, Action::Read, key))

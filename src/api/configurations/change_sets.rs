@@ -12,9 +12,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::listen::Listening;
 use super::plan::{self, Prepared};
 use super::publish::{self, Checks, Publisher};
-use super::{check_serving, goals, has_doubt, may, require, shared, texts};
+use super::{check_serving, goals, has_doubt, may, require, shared, texts, variants};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
@@ -140,13 +141,6 @@ fn reads_all(app: &App, admitted: &Admitted, namespace: &str) -> bool {
     admitted.would_have(app, Access::Configuration(Action::Read), || Names::group(namespace, "*"))
 }
 
-/// Returns the numbers under which the history of `key` has a rollback or an undo, as far as the kept change sets tell.
-/// The caller has read that history.
-pub(crate) fn rollbacks(app: &App, key: &Key) -> Vec<u64> {
-    let (message, sets) = (super::hotfixes::rollback_of(key), app.registry.configurations().change_sets());
-    sets.iter().filter(|(_, set)| set.undoes.is_some() || set.message == message).map(|(_, set)| set.revision).collect()
-}
-
 /// Returns the change sets that the caller may see, the newest first. `*` stands for all namespaces. This is slow work.
 pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Vec<(u64, Arc<ChangeSet>)>> {
     let namespace = if namespace == "*" { None } else { Some(Key::namespace_of(namespace)?) };
@@ -224,7 +218,9 @@ pub(crate) fn audience(app: &App, replies: Replies) -> Audience {
     let survey = replies.join(app);
     let listeners = survey.listeners.into_iter().map(|(_, one)| {
         let is_current = one.has_newest(app);
-        Listener { key: one.key.to_string(), address: one.address.to_string(), app: one.app, is_current }
+        let variant = variants::read_by(app, &one);
+        let Listening { key, address, app, agent, .. } = one;
+        Listener { key: key.to_string(), address: address.to_string(), app, agent, variant, is_current }
     });
     let awaited = survey.awaited_listeners.iter().map(|(key, address)| match address {
         Some(address) => format!("{address} has not listened to {key} again since its node started"),

@@ -6,16 +6,30 @@
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use similar::algorithms::{Capture, Compact, Replace, myers};
 use similar::group_diff_ops;
 
 /// A hunk shows this many unchanged lines around its changes.
 const CONTEXT_LINES: usize = 3;
+/// The size of one diff in bytes.
+const MAX_BYTES: usize = 256 << 10;
+/// After this time, the diffs of a plan are still right, but may be longer than they need to be.
+pub(super) const TIME: Duration = Duration::from_secs(3);
+
+/// Like [`unified`], but a long diff is cut off, and then says so.
+pub(super) fn bounded(old: &str, new: &str, deadline: Instant) -> String {
+    let mut diff = unified(old, new, deadline);
+    if diff.len() > MAX_BYTES {
+        diff.truncate(diff.floor_char_boundary(MAX_BYTES));
+        diff.push_str("\n\\ The rest of this diff is left out.\n");
+    }
+    diff
+}
 
 /// Returns the hunks that turn `old` into `new`. After the `deadline`, they are still right, but may be longer than needed.
-pub(super) fn unified(old: &str, new: &str, deadline: Instant) -> String {
+fn unified(old: &str, new: &str, deadline: Instant) -> String {
     let [old, new] = [old, new].map(lines);
     // Equal lines get the same number, because numbers are compared faster.
     let mut numbers = HashMap::new();

@@ -5,19 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::goals::{self, Goal};
 use super::hotfixes::Applies;
 use super::publish::{DRAFT_BYTES, Publication};
-use super::{change_sets, diff, keep, may, texts};
+use super::{change_sets, diff, keep, may, preview, texts};
 use crate::api::values::browse::flaw_of;
 use crate::api::values::check::Trial;
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
-use crate::model::configuration::variant::title_of;
 use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail, reference};
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::change_set::{Action, Entry, Field, Options, Origin, Plan};
@@ -31,11 +30,8 @@ const GUARD_BYTES: usize = 12;
 const MAX_MESSAGE_CHARS: usize = 1_000;
 /// The largest number of namespaces that one plan creates.
 const MAX_LABELS: usize = 200;
-/// The size of one diff, and of all diffs of a plan, in bytes.
-const MAX_DIFF_BYTES: usize = 256 << 10;
+/// The size of all diffs of a plan, in bytes.
 const MAX_DIFFS_BYTES: usize = 16 << 20;
-/// After this time, the diffs of a plan are still right, but may be longer than they need to be.
-const DIFF_TIME: Duration = Duration::from_secs(3);
 
 /// A plan, and what carries it out.
 #[derive(Default)]
@@ -73,7 +69,7 @@ pub(super) fn make(
         return Err(Error::Input(format!("a message may have {MAX_MESSAGE_CHARS} characters")));
     }
     let goals = goals::of(app, admitted, origin, &choice.checked()?, options)?;
-    let (prepared, places, diffs_until) = (Prepared::default(), HashMap::new(), Instant::now() + DIFF_TIME);
+    let (prepared, places, diffs_until) = (Prepared::default(), HashMap::new(), Instant::now() + diff::TIME);
     let applies = goals.undoes.is_none().then(|| Applies::of(app.registry.configurations()));
     let mut planner =
         Planner { app, admitted, options, applies, prepared, places, names_bytes: 0, diffs_bytes: 0, diffs_until };
@@ -221,15 +217,10 @@ impl Planner<'_> {
             entry.warnings.push(format!("this may revert a hotfix: it was {change}, and not by an apply"));
         }
         for variant in table.variants(key) {
-            let fate = if after.is_some() { "some clients go on reading it" } else { "it is removed too" };
-            entry.warnings.push(format!("there is a {}, and {fate}", title_of(&variant.content)));
+            entry.warnings.push(preview::fate_of(&variant.content, after.is_some()));
         }
         if let Some((before, after)) = before.zip(after) {
-            let all = before.values().zip(after.values()).map(|((name, before), (_, after))| (name, [before, after]));
-            for (name, values) in all.filter(|(_, [before, after])| before != after) {
-                let [before, after] = values.map(|value| self.options.diffs.then(|| value.to_owned()));
-                entry.fields.push(Field { name: name.to_owned(), before, after });
-            }
+            entry.fields = Field::between(before, after, self.options.diffs);
         }
         if self.options.diffs && before.map(|one| one.text) != after.map(|one| one.text) {
             entry.diff = Some(self.diff((before, after), wanted));
@@ -245,13 +236,7 @@ impl Planner<'_> {
         let (old, new) = (stored(before), wanted.map_or_else(|| stored(after), |wanted| wanted.text.clone()));
         let is_file = wanted.is_some_and(|wanted| wanted.is_file);
         let [old, new] = [&old, &new].map(|text| if is_file { plain(text) } else { text.as_str().into() });
-        let mut diff = diff::unified(&old, &new, self.diffs_until);
-        if diff.len() > MAX_DIFF_BYTES {
-            diff = format!(
-                "{}\n\\ The rest of this diff is left out.\n",
-                diff.get(..diff.floor_char_boundary(MAX_DIFF_BYTES)).unwrap_or_default()
-            );
-        }
+        let diff = diff::bounded(&old, &new, self.diffs_until);
         self.diffs_bytes += diff.len();
         diff
     }
@@ -289,7 +274,7 @@ impl Planner<'_> {
     /// Fails if a text can't be filled with the values of its namespace.
     fn check_references(&self, entry: &mut Entry, key: &Key, after: &Content, wanted: Option<&Wanted>) -> Result<()> {
         if self.applies.is_none() {
-            entry.warnings.push("its values are not rolled back, so it is filled with those of today".into());
+            entry.warnings.push(preview::VALUES_STAY.into());
         }
         let source = wanted.map_or_else(|| texts::string(self.app, &after.text), |wanted| Ok(wanted.text.clone()))?;
         match Trial::of(self.app.registry.configurations(), key, after.kind, &source).outcome {

@@ -89,7 +89,14 @@ pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future
 pub(crate) async fn fill(app: &Arc<App>, Preload { path, mut source }: Preload) -> Result<()> {
     let own = Ipv4Addr::LOCALHOST.into();
     let admitted = Admitted::of_node(AUTHOR).at(own);
-    let by = Publisher { admitted, peer: own, address: own, named_user: Some(AUTHOR.into()), checks: Checks::Preload };
+    let by = Publisher {
+        admitted,
+        peer: own,
+        address: own,
+        named_user: Some(AUTHOR.into()),
+        checks: Checks::Preload,
+        seen: None,
+    };
     values::change::preload(app, &by, &std::mem::take(&mut source.values)).await?;
     let options = Options {
         message: path.chars().take(200).collect(),

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::Instant;
 
 use super::texts::SMALL_BYTES;
-use super::{hotfixes, keep, prune, require, revision, search, shared, variants};
+use super::{hotfixes, prune, require, search, shared, variants};
 use crate::api::room::{self, Quota};
 use crate::api::values::check::{self, Approval};
 use crate::api::values::is_tried_again;
@@ -51,6 +51,8 @@ pub(crate) struct Publisher {
     /// The user that the request names. The history shows it if the caller has no login.
     pub(crate) named_user: Option<String>,
     pub(crate) checks: Checks,
+    /// The version of the configuration that the caller has been shown. Nothing changes if it has another one by now.
+    pub(crate) seen: Option<u64>,
 }
 
 /// Says which checks of values and secrets a change has to pass.
@@ -82,6 +84,10 @@ impl Publisher {
     }
 
     pub(in crate::api) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
+        let change = match self.seen {
+            Some(seen) if !change.keys().is_empty() => ConfigurationChange::Guarded(seen, Box::new(change)),
+            _ => change,
+        };
         api::change(app, &self.admitted, Command::Configuration(change)).await
     }
 }
@@ -151,23 +157,6 @@ fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
         drafts.push(Draft { key, content: Content { text, kind, details } });
     }
     (drafts, pieces)
-}
-
-/// Publishes the text that an entry of the history has. That of a variant becomes this variant again.
-pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, number: u64, condition: Condition) -> Result<()> {
-    require(app, &by.admitted, Action::Write, &key)?;
-    by.admitted.require_current()?;
-    let revision = revision(app, &by.admitted, &key, number)?;
-    let revision = revision.ok_or_else(|| Error::Input(format!("the history of {key} has no entry {number}")))?;
-    let earlier = &revision.content;
-    let present = app.registry.configurations().text(&key, earlier.variant());
-    let content = present.map_or_else(|| earlier.clone(), |present| keep::newer(earlier, &present.content));
-    if content.variant().is_some() {
-        let draft = variants::with_name(copy_of(key, &content));
-        return commit(app, by, vec![draft], Vec::new(), condition, None).await.map(drop);
-    }
-    let terms = Terms { message: hotfixes::rollback_of(&key), ..Terms::default() };
-    apply_without_plan(app, by, (vec![copy_of(key, &content)], Vec::new()), condition, terms).await.map(drop)
 }
 
 /// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys. Returns those that it has

@@ -5,14 +5,16 @@
 use std::sync::Arc;
 
 use super::listen::Listening;
+use super::preview::Preview;
 use super::publish::{self, Publisher};
-use super::{check_readable, keep, require};
+use super::{change_sets, check_readable, keep, require};
 use crate::api::values::rights::{Exposure, refuse_lockouts};
 use crate::api::{Admitted, App};
 use crate::auth::access::Action;
-use crate::error::Result;
+use crate::error::{Refusal, Result};
 use crate::model::configuration::variant::{BETA, Rule};
 use crate::model::configuration::{Condition, Configuration, ConfigurationChange, Content, Draft, Key, detail};
+use crate::wire::change_set::Plan;
 
 /// Returns the variants of a key in the order in which their rules are tried, as far as this node knows.
 pub(crate) fn all(app: &App, admitted: &Admitted, key: &Key) -> Result<Vec<Arc<Configuration>>> {
@@ -63,23 +65,51 @@ pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str) -> Resu
     by.run(app, ConfigurationChange::EndVariant(key, name.into(), by.signature(app))).await.map(drop)
 }
 
+/// Returns `variant` with the type and the details that the `current` text has got since, if that changes it. The command
+/// `Promote` copies them from the variant, which would undo such changes.
+fn updated(variant: &Configuration, current: Option<&Configuration>) -> Option<Content> {
+    let current = current.filter(|current| current.modified.time_us > variant.modified.time_us)?;
+    let content = keep::newer(&variant.content, &current.content);
+    let is_same = content.kind == variant.content.kind
+        && variant.content.details.iter().all(|(name, value)| content.detail(name) == Some(value));
+    if is_same { None } else { Some(content) }
+}
+
+/// Returns what [`promote`] would change. This is slow work.
+pub(crate) fn plan_promotion(app: &App, admitted: &Admitted, key: &Key, name: &str) -> Result<Plan> {
+    let mut preview = Preview::begin(app, admitted, key, true)?;
+    let table = app.registry.configurations();
+    let variant = table.text(key, Some(name)).ok_or_else(|| Refusal::UnknownVariant.about(name))?;
+    let current = table.current(key);
+    let content = updated(&variant, current.as_deref()).unwrap_or_else(|| variant.content.clone());
+    let mut warnings = Vec::new();
+    if current.as_ref().is_some_and(|current| current.modified.time_us > variant.created.time_us) {
+        let change = change_sets::last_change(app, key);
+        warnings.push(format!("this may revert a later change: it was {change}, after the variant {name} had begun"));
+    }
+    preview.publish(&content.promoted(current.as_ref().map(|current| &current.content)), warnings)?;
+    preview.end(name);
+    Ok(preview.finish())
+}
+
 /// Makes a variant the text for all clients, and ends it. `condition` can demand that the variant has a certain text.
 pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
     refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, None, Some(name))]).await?;
     let table = app.registry.configurations();
-    // `Promote` copies the type and the details from the variant, which would undo later changes of them in the text
-    // for all clients. So the variant is first published again with those changes.
-    if let (Some(variant), Some(current)) = (table.text(&key, Some(name)), table.current(&key))
-        && current.modified.time_us > variant.modified.time_us
-        && let content = keep::newer(&variant.content, &current.content)
-        && (content.kind != variant.content.kind
-            || variant.content.details.iter().any(|(name, value)| content.detail(name) != Some(value)))
-    {
-        let seen =
-            if condition == Condition::Overwrite { Condition::Md5(content.text.md5.hex()) } else { condition.clone() };
-        publish::commit(app, by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
+    let mut by = by.clone();
+    let current = table.current(&key);
+    if let Some(content) = table.text(&key, Some(name)).and_then(|variant| updated(&variant, current.as_deref())) {
+        let text = content.text;
+        let seen = if condition == Condition::Overwrite { Condition::Md5(text.md5.hex()) } else { condition.clone() };
+        publish::commit(app, &by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
+        // That has changed the version. The guard moves on to the new one, unless somebody else has changed a text too.
+        let version = table.version(&key);
+        let has_text = table.text(&key, Some(name)).is_some_and(|variant| variant.content.text == text);
+        if by.seen.is_some() && has_text && table.current(&key) == current {
+            by.seen = Some(version);
+        }
     }
     by.run(app, ConfigurationChange::Promote(key, name.into(), condition, by.signature(app))).await.map(drop)
 }

@@ -101,7 +101,7 @@ impl Machines {
         let mut users: Vec<User> = connections(app).map(|all| all.users()).unwrap_or_default();
         users.extend(without_connection(app));
         let (mut shown, mut idle, mut elsewhere) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for mut user in users.into_iter().filter(|user| self.wants(&user.host)) {
+        for mut user in users.into_iter().filter(|user| self.wants_client(user)) {
             if user.uses.is_empty() {
                 idle.push(user);
                 continue;
@@ -147,6 +147,11 @@ impl Machines {
 
     fn wants(&self, host: &Host) -> bool {
         self.only.as_ref().is_none_or(|only| only == host)
+    }
+
+    /// A client is also found by the address that its connection comes from, because the pages show that too.
+    fn wants_client(&self, user: &User) -> bool {
+        self.wants(&user.host) || user.connection.is_some_and(|(source, _)| self.wants(&Host::Ip(source.ip())))
     }
 
     /// The user may read all services of the namespace, but configurations have rights of their own.

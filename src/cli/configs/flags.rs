@@ -14,6 +14,8 @@ use crate::settings::span::span;
 pub(crate) const HELP: &str = "\
 Examples:
   nacre configs get shop.yaml --group SHOP             print one configuration
+  nacre configs history shop.yaml                      list its versions, for a rollback
+  nacre configs listeners shop.yaml                    show which clients have its newest content
   nacre configs pull configs --namespace prod          write a namespace to the directory configs
   nacre configs check configs                          find mistakes in names and syntax
   nacre configs diff configs --namespace prod          show what would change
@@ -24,8 +26,8 @@ Examples:
 
 Exit codes:
   0  check and diff have found nothing, or the command is done
-  1  check has found mistakes or diff differences; an apply was declined, or its plan was outdated; listeners stay behind;
-     get has found no such configuration
+  1  check has found mistakes or diff differences; a plan was declined or outdated; listeners stay behind after --wait;
+     there is no such configuration
   2  an error; one line on standard error says what";
 
 /// Flags of `nacre configs`.
@@ -60,16 +62,33 @@ pub(crate) enum ConfigsCommand {
     ///
     /// The output has the stored bytes. Only on a terminal are control characters escaped.
     Get {
-        /// Data id of the configuration, or GROUP/DATA_ID
-        #[arg(value_parser = remote::filled)]
-        data_id: String,
-        /// Group of the configuration [default: DEFAULT_GROUP]
-        #[arg(long, value_name = "NAME", value_parser = remote::filled)]
-        group: Option<String>,
+        #[command(flatten)]
+        name: NameFlags,
         /// Print the content with its values, as applications get it, but with secrets masked
         #[arg(long)]
         filled: bool,
     },
+    /// List the versions of one configuration, the newest first
+    ///
+    /// As in the console, a version is the content that a change has published.
+    History(NameFlags),
+    /// Show the plan, ask, and publish an earlier version of one configuration again
+    ///
+    /// The type, the description and the tags only come back if they are unset now. A deleted configuration comes back
+    /// with its gray releases.
+    Rollback {
+        #[command(flatten)]
+        name: NameFlags,
+        /// The version to go back to, as `history` lists it
+        version: u64,
+        /// Roll back even if a listening application may not read a secret afterwards
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        wait: WaitFlags,
+    },
+    /// List the clients that listen to one configuration, and whether they have its newest content
+    Listeners(NameFlags),
     /// Check the names and the syntax of a source, without a server
     #[command(
         after_help = "A file is exempt from the rules of its language if its item in .metadata.yml has `check: false`."
@@ -146,6 +165,17 @@ pub(crate) enum ConfigsCommand {
     List,
 }
 
+/// Names one configuration.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct NameFlags {
+    /// Data id of the configuration, or GROUP/DATA_ID
+    #[arg(value_parser = remote::filled)]
+    pub(crate) data_id: String,
+    /// Group of the configuration [default: DEFAULT_GROUP]
+    #[arg(long, value_name = "NAME", value_parser = remote::filled)]
+    pub(crate) group: Option<String>,
+}
+
 /// Where the wanted texts come from.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct SourceFlags {
@@ -181,6 +211,13 @@ pub(crate) struct ChangeFlags {
     /// Says what the change set is for
     #[arg(long, short, value_name = "TEXT", default_value = "", hide_default_value = true, allow_hyphen_values = true)]
     pub(crate) message: String,
+    #[command(flatten)]
+    pub(crate) wait: WaitFlags,
+}
+
+/// Flags of the commands that can wait for the listeners of what they change.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct WaitFlags {
     /// End when all listeners have the new content, or name those that don't
     #[arg(long)]
     pub(crate) wait: bool,

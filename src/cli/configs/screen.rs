@@ -103,7 +103,9 @@ impl Screen {
 
     fn entry(&self, entry: &Entry) {
         let mark = ACTIONS.iter().find(|(action, ..)| *action == entry.action).map_or(' ', |(.., mark)| *mark);
-        self.marked(mark, &format!("{}/{}/{}", self.namespaces.shown(&entry.namespace), entry.group, entry.data_id));
+        let namespace = self.namespaces.shown(&entry.namespace);
+        let variant = entry.variant.as_ref().map(|name| format!(", gray release {name}")).unwrap_or_default();
+        self.marked(mark, &format!("{namespace}/{}/{}{variant}", entry.group, entry.data_id));
         entry.refusal().iter().for_each(|refusal| self.coloured(RED, &format!("  refused: {refusal}")));
         entry.warnings.iter().for_each(|warning| self.coloured(YELLOW, &format!("  warning: {warning}")));
         for Field { name, before, after } in &entry.fields {

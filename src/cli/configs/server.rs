@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::flags::{ConfigsFlags, SourceFlags};
 use crate::cli::migrate;
-use crate::cli::remote::ServerFlags;
+use crate::cli::remote::{self, Remote, ServerFlags};
 use crate::client::endpoint::{Endpoint, Fault, encoded};
 use crate::client::namespaces::Namespaces;
 use crate::client::reader;
@@ -23,7 +23,7 @@ use crate::wire::source::{Choice, Source, patterns};
 const TIMEOUT: Duration = Duration::from_secs(300);
 /// The size of the largest request that a server takes by default, in bytes.
 const USUAL_BODY_BYTES: usize = 48 << 20;
-const MAYBE_APPLIED: &str = "the change set may have been applied all the same; `nacre configs log` shows it then";
+const ROLLBACK: &str = "/v1/cs/history/rollback";
 
 pub(super) struct Server {
     pub(super) namespaces: Rc<Namespaces>,
@@ -44,6 +44,12 @@ impl Server {
     /// Logs in to a server that is a source. It never gets the password of the target.
     pub(super) fn other(url: &str, flags: &SourceFlags) -> Result<Self> {
         Self::open(["the source", "--from-username"], url, &flags.from_username, &flags.from_password)
+    }
+
+    /// Goes on with a server that has been found and entered.
+    pub(super) fn entered(flags: &ConfigsFlags, Remote { client }: Remote) -> Result<Self> {
+        let namespaces = Namespaces::ask(&client).into();
+        Ok(Self { namespaces, client, url: flags.server.url()?, login: None, user_flag: "--username" })
     }
 
     fn open(
@@ -118,12 +124,28 @@ impl Server {
     }
 
     pub(super) fn apply(&self, request: &Request) -> Result<Plan> {
+        self.change(|| self.post("/v1/cs/change-sets", request), "log")
+    }
+
+    /// Asks for the plan of a rollback with these parameters.
+    pub(super) fn plan_rollback(&self, params: &[(&str, &str)]) -> Result<Plan> {
+        self.read(self.client.get(&remote::target(ROLLBACK, params))?)
+    }
+
+    pub(super) fn roll_back(&self, params: &[(&str, &str)]) -> Result<()> {
+        self.change::<bool>(|| self.client.post_query(&remote::target(ROLLBACK, params)), "history").map(drop)
+    }
+
+    /// Sends a change. If its answer is lost, the error names the `subcommand` that tells whether it was made.
+    fn change<T: DeserializeOwned>(&self, send: impl FnOnce() -> Result<Reply, Fault>, subcommand: &str) -> Result<T> {
         // The token may have expired while the plan was being read.
         self.client.log_in()?;
-        let reply = self.post("/v1/cs/change-sets", request);
+        let reply = send();
         let may_have_arrived = reply.as_ref().err().is_none_or(|fault| fault.may_have_arrived());
         self.read(reply).map_err(|error| match error {
-            Error::Unavailable(why) if may_have_arrived => Error::Undecided(format!("{why}; {MAYBE_APPLIED}")),
+            Error::Unavailable(why) if may_have_arrived => Error::Undecided(format!(
+                "{why}; the change set may have been applied all the same; `nacre configs {subcommand}` shows it then"
+            )),
             error => error,
         })
     }

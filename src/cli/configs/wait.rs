@@ -30,7 +30,8 @@ impl<'s> Watch<'s> {
     /// Watches the keys that `plan` changes. If there are none, an earlier run may have given up, so all keys count.
     pub(super) fn begin(server: &'s Server, plan: &Plan) -> Result<Self> {
         let watched = plan.entries.iter().filter(|entry| entry.action != Action::Unchanged || plan.changes_nothing());
-        let keys: Vec<String> = watched.map(|entry| entry.name()).collect();
+        let mut keys: Vec<String> = watched.map(|entry| entry.name()).collect();
+        keys.dedup();
         let expected = counts(server.audience(&keys)?.listeners.into_iter());
         Ok(Self { server, keys, expected })
     }

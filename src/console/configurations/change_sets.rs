@@ -97,7 +97,7 @@ fn key_row(view: &View, key: &Key, operation: Operation, revision: u64) -> Marku
         tr id=(element_id(&["changed", key.as_str()])) {
             td.long { a href=(change) title=(words::of(view).show_changes) { (key.data_id()) } }
             td.when { (history::operation(view, operation)) }
-            td { small { (key.group()) } }
+            td.group { small { (key.group()) } }
             td { small { (view.labels.shown(key.namespace())) } }
         }
     }

@@ -12,7 +12,6 @@ use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, Severity, element_id, number, size, status, time};
 use crate::console::words::fill;
 use crate::console::{Content, landing};
-use crate::model::configuration::{self, detail};
 use crate::model::pattern::Part;
 
 pub(super) const PART: &str = "compare";
@@ -33,7 +32,7 @@ impl State {
             return if pair[0].is_some() { Self::OnlyHere } else { Self::OnlyThere };
         };
         let (here, there) = (&here.content, &there.content);
-        if here.text == there.text && fields(here).eq(fields(there)) { Self::Equal } else { Self::Different }
+        if here.text == there.text && here.values().eq(there.values()) { Self::Equal } else { Self::Different }
     }
 
     /// Returns the value of the parameter `state` that selects this state.
@@ -55,12 +54,6 @@ impl State {
             Self::Equal => (Severity::Good, own.equal.to_owned()),
         }
     }
-}
-
-/// Returns the names and values of what is compared beside the text.
-fn fields(content: &configuration::Content) -> impl Iterator<Item = (&str, &str)> {
-    let details = detail::PUBLISHED.into_iter().map(|name| (name, content.detail(name).unwrap_or_default()));
-    [("type", content.kind.name())].into_iter().chain(details)
 }
 
 pub(super) fn draw(view: &View) -> Content {
@@ -149,12 +142,12 @@ fn row(view: &View, pair: &Pair, (severity, state): (Severity, String)) -> Marku
 /// Links to one side, and names the fields in which it differs from the `other`.
 fn facts(view: &View, side: &Option<Found>, other: &Option<Found>) -> Markup {
     let Some((key, one)) = side else { return html! { span {} } };
-    let pairs = other.iter().flat_map(|(_, other)| fields(&one.content).zip(fields(&other.content)));
+    let pairs = other.iter().flat_map(|(_, other)| one.content.values().zip(other.content.values()));
     html! {
         div.long {
             a href=(href_of("configuration", key, &[])) { (fill(words::of(view).open_in, &[&view.labels.shown(key.namespace())])) } " "
             small { (size(one.content.text.size() as u64)) " · " (time(one.modified.time_ms(), DATE_AND_TIME)) }
-            @for ((name, value), _) in pairs.filter(|(own, theirs)| own != theirs) { p { code { (name) ": " (if value.is_empty() { view.words.unknown } else { value }) } } }
+            @for ((name, value), _) in pairs.filter(|(own, theirs)| own != theirs) { p { b { (words::of_field(view, name)) } " " (if value.is_empty() { view.words.unknown } else { value }) } }
         }
     }
 }

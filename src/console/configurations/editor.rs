@@ -4,7 +4,6 @@
 use maud::{Markup, html};
 
 use super::stored::{self, Stored};
-use super::text::{self, Version};
 use super::{breadcrumbs, href, key_fields, refusal, variants, words};
 use crate::console::form::{field, hidden};
 use crate::console::view::View;
@@ -35,8 +34,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
     let main = html! {
         div.head { div { (breadcrumbs(view, key.map(|key| key.group()))) h1.long { (title) } } }
         @if let Some(stored) = stored.filter(|_| start.is_none()) { (variants::notice(view, stored)) }
-        form.card #draft data-kept data-stored=[key.map(|key| href(view, text::PATH, key, &[]))] data-md5=[stored.map(Stored::md5)]
-            data-start=[key.zip(start).map(|(key, start)| text::address(view, key, Version::Variant, &start.content))]
+        form.card #draft data-kept data-stored[stored.is_some()] data-seen=[stored.map(|stored| stored.seen)]
             data-start-name=[start.and_then(|start| start.content.variant())] {
             (fields(view, stored, start))
             div.text {}
@@ -66,7 +64,8 @@ fn fields(view: &View, stored: Option<&Stored>, start: Option<&Configuration>) -
         html! { input name=(name) value=(value) required pattern=(NAME) maxlength=(most) title=(own.name_rule) autocomplete="off"; }
     };
     let input = |name: &str, hint: &str| {
-        let value = current.or(start).and_then(|one| one.content.detail(name));
+        // What a variant leaves unset is taken from the current text, as in a promotion.
+        let value = start.into_iter().chain(current).find_map(|one| one.content.detail(name));
         html! { input name=(name) value=[value] placeholder=(hint) autocomplete="off"; }
     };
     html! {
@@ -84,7 +83,7 @@ fn fields(view: &View, stored: Option<&Stored>, start: Option<&Configuration>) -
     }
 }
 
-/// Draws the dialog that shows the differences and publishes the text. The script `texts.js` fills and sends it.
+/// Draws the dialog that shows the differences and publishes the text. The script `draft.js` fills and sends it.
 fn review(view: &View, offers_variants: bool, start: Option<&Configuration>) -> Markup {
     let own = words::of(view);
     html! {
@@ -95,6 +94,7 @@ fn review(view: &View, offers_variants: bool, start: Option<&Configuration>) -> 
                 p.note #broken hidden {}
                 p.note.bad #risks hidden {}
                 @if offers_variants { (audience(view, start.and_then(|start| start.content.rule()))) }
+                div.fields {}
                 div.diff {}
                 p.note.bad role="alert" hidden {}
                 menu { button type="button" data-closes { (view.words.cancel) } button.main { (own.publish) } }

@@ -2,14 +2,14 @@
 
 use maud::{Markup, html};
 
-use super::{author, change_sets, compare, found, href, refusal, stored, transfer, values, words};
+use super::{author, change_sets, compare, contents, found, href, refusal, stored, transfer, values, words};
 use crate::api;
 use crate::api::configurations::search::Found;
-use crate::console::Content;
 use crate::console::table::{Sorting, actions_head, filters, paginate, search_field, table};
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, PLUS, Severity, badge, element_id, icon, number, size, time};
 use crate::console::words::fill;
+use crate::console::{Content, messages};
 use crate::model::configuration::{Configuration, Key, detail};
 use crate::model::pattern::Part;
 
@@ -21,6 +21,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
         compare::PART => compare::draw(view),
         change_sets::PART => change_sets::draw(view),
         values::PART => values::draw(view),
+        contents::PART => contents::draw(view),
         _ => list(view),
     }
 }
@@ -53,7 +54,8 @@ fn list(view: &View) -> Content {
     };
     let total = all.len();
     let found = if content.is_empty() { Ok(all) } else { stored::containing(view, content) };
-    let (fault, mut rows) = (found.as_ref().err().map(ToString::to_string), found.unwrap_or_default());
+    let (fault, mut rows) =
+        (found.as_ref().err().map(|error| messages::explain(view, error.message())), found.unwrap_or_default());
     let [of_id, of_group, of_app] = [data_id, group, app].map(Part::new);
     let of_tags: Vec<_> = split_tags(tags).map(Part::new).collect();
     let fits = |key: &Key| of_id.is_in(key.data_id()) && of_group.is_in(key.group());
@@ -91,6 +93,7 @@ fn list(view: &View) -> Content {
         (filters(view, &FILTERS, fields))
         @if let Some(fault) = fault { p.note.bad #fault { (fault) } }
         @if shown.is_empty() && group.is_empty() && is_by_key { (found::draw(view, data_id)) }
+        @if !content.is_empty() { (contents::offer(view, content)) } @else if !data_id.is_empty() { (contents::offer(view, data_id)) }
         // A search in the texts unpacks all of them, so it isn't repeated every two seconds.
         section.card.configurations #list data-still[!content.is_empty()] {
             @if shown.is_empty() { (nothing_found(view, total == 0)) }
@@ -153,7 +156,7 @@ fn row(view: &View, key: &Key, Configuration { content, modified, .. }: &Configu
                 @for tag in split_tags(content.detail(detail::TAGS).unwrap_or_default()) { " " (badge(Severity::Idle, tag)) }
                 @if let Some(description) = content.detail(detail::DESCRIPTION) { small { (description) } }
             }
-            td { small { (key.group()) } }
+            td.group { small { (key.group()) } }
             td { (badge(Severity::Idle, content.kind.name())) }
             td data-label=(view.words.application) { (content.detail(detail::APP).unwrap_or(view.words.unknown)) }
             td.num { (size(content.text.size() as u64)) }

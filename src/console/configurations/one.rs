@@ -4,11 +4,12 @@ use maud::{Markup, html};
 
 use super::stored::Stored;
 use super::{absent, author, breadcrumbs, history, href, listeners, refusal, text, transfer, variants, words};
+use crate::api::configurations::versions::Place;
 use crate::api::values::browse::flaw_of;
-use crate::console::Content;
 use crate::console::tabs::{Tab, tabs};
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, size, time};
+use crate::console::{Content, messages};
 use crate::model::configuration::detail;
 
 type DrawTab = fn(&View, &Stored) -> Markup;
@@ -23,7 +24,7 @@ pub(in crate::console) fn draw(view: &View) -> Content {
     let key = &stored.key;
     let first = Tab { name: "", title: own.text, count: None, draw: current as DrawTab };
     let mut others: Vec<Tab<DrawTab>> = vec![
-        Tab { name: "history", title: own.history, count: Some(stored.history.len()), draw: history::draw },
+        Tab { name: "history", title: own.history, count: Some(stored.changes()), draw: history::draw },
         Tab {
             name: "listeners",
             title: own.listeners,
@@ -47,15 +48,15 @@ pub(in crate::console) fn draw(view: &View) -> Content {
                 }
                 @if exists && stored.may_write {
                     button #deletes type="button" data-opens="delete" { (words.delete_more) }
-                    (transfer::delete_one(view, key))
+                    (transfer::delete_one(view, &stored))
                 }
                 @if stored.may_write { a.button.main #edits href=(href(view, "editor", key, &[])) { (words.edit) } }
             }
         }
         @if let Some(flaw) = flaw_of(&view.app, key) {
-            p.note.bad #unfilled { span { b { (own.unfilled) } " " (flaw) } }
+            p.note.bad #unfilled { span { b { (own.unfilled) } " " (messages::explain(view, &flaw.to_string())) } }
         }
-        @if !exists { p.note #is-deleted { (own.is_deleted) } }
+        @if !exists { p.note #is-deleted { (own.is_deleted) (history::restore_button(view, &stored)) } }
         @if view.params().raw("part") != Some(variants::PART) { (variants::notice(view, &stored)) }
         (links)
         (draw_tab(view, &stored))
@@ -79,7 +80,7 @@ fn current(view: &View, stored: &Stored) -> Markup {
                     @if let Some(value) = content.detail(name) { div { dt { (label) } dd.long { (value) } } }
                 }
             }
-            (text::viewer(view, &stored.key, text::Version::Current, content))
+            (text::viewer(view, &stored.key, Place::Current, content))
             footer {
                 span { (content.kind.name()) } span { (size(content.text.size() as u64)) }
                 code.end.long { "MD5 " (content.text.md5.hex()) }

@@ -1,13 +1,43 @@
-//! Draws the dialog that shows a plan and applies it. The script `plan.js` fills it, for imports, clones and undos.
+//! Draws the dialog that shows a plan and applies it. The script `plan.js` fills it, for imports, clones, undos,
+//! rollbacks and promotions.
 
+use form_urlencoded::Serializer;
 use maud::{Markup, html};
 
 use super::words;
 use crate::console::assets::PLAN;
 use crate::console::view::View;
+use crate::model::configuration::Key;
 
 /// The call by which the dialogs for imports and clones get their plan.
 pub(super) const API: &str = "POST v1/cs/plan";
+
+/// A change of one configuration, whose plan the dialog shows first.
+pub(super) struct Change {
+    /// At this address of the API, `GET` answers with the plan, and `POST` carries it out.
+    pub(super) address: String,
+    pub(super) title: String,
+    /// The text of the button that confirms the plan.
+    pub(super) action: &'static str,
+    /// The address that the page has afterwards, unless it stays.
+    pub(super) then: Option<String>,
+}
+
+impl Change {
+    /// Draws the button that opens the dialog.
+    pub(super) fn button(&self, label: &str) -> Markup {
+        html! {
+            button.small type="button" data-plans=(self.address) data-title=(self.title) data-action=(self.action)
+                data-then=[&self.then] { (label) }
+        }
+    }
+}
+
+/// Returns the address of a route for a configuration, with one `more` parameter.
+pub(super) fn address(path: &str, key: &Key, more: (&str, &str)) -> String {
+    let params = [("tenant", key.namespace()), ("group", key.group()), ("dataId", key.data_id()), more];
+    format!("{path}?{}", Serializer::new(String::new()).extend_pairs(params).finish())
+}
 
 /// The dialog stands outside of the content of the page, so no refresh changes it.
 pub(super) fn dialog(view: &View) -> Markup {

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use crate::api::configurations::search::{self, Found, Query};
+use crate::api::configurations::versions::{self, Version};
 use crate::api::configurations::{self, browse, variants};
 use crate::auth::access::Action;
 use crate::console::view::View;
 use crate::error::Result;
 use crate::http::params::Params;
-use crate::model::configuration::{Configuration, Key, Revision};
+use crate::model::configuration::{Configuration, Key};
 use crate::model::pattern::Part;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 
@@ -21,8 +22,10 @@ pub(super) struct Stored {
     pub(super) current: Option<Arc<Configuration>>,
     /// The variants in the order in which their rules are tried.
     pub(super) variants: Vec<Arc<Configuration>>,
-    /// The entries with their numbers, the newest first.
-    pub(super) history: Vec<(u64, Arc<Revision>)>,
+    /// The newest comes first.
+    pub(super) versions: Vec<Version>,
+    /// The version of the key before all this was read.
+    pub(super) seen: u64,
     pub(super) may_write: bool,
 }
 
@@ -30,25 +33,26 @@ impl Stored {
     pub(super) fn read(view: &View) -> Result<Self> {
         let (app, admitted, key) = (&view.app, view.admitted()?, key_in(&view.params())?);
         Ok(Self {
+            seen: browse::version(app, admitted, &key)?,
             current: browse::current(app, admitted, &key)?,
             variants: variants::all(app, admitted, &key)?,
-            history: configurations::history(app, admitted, &key)?,
+            versions: versions::of(app, admitted, &key)?,
             may_write: configurations::may(app, admitted, Action::Write, &key),
             key,
         })
     }
 
     pub(super) fn is_unknown(&self) -> bool {
-        self.current.is_none() && self.variants.is_empty() && self.history.is_empty()
+        self.current.is_none() && self.variants.is_empty() && self.versions.is_empty()
     }
 
     pub(super) fn variant(&self, name: &str) -> Option<&Configuration> {
         self.variants.iter().map(|one| &**one).find(|one| one.content.variant() == Some(name))
     }
 
-    /// Returns the MD5 of the current text. It is empty if there is none.
-    pub(super) fn md5(&self) -> String {
-        self.current.as_ref().map(|current| current.content.text.md5.hex()).unwrap_or_default()
+    /// Returns the number of entries in the history.
+    pub(super) fn changes(&self) -> usize {
+        self.versions.iter().filter(|version| version.change.is_some()).count()
     }
 }
 
@@ -70,11 +74,15 @@ pub(super) fn containing(view: &View, part: &str) -> Result<Vec<Found>> {
     )
 }
 
+/// Like [`containing`], for all namespaces.
+pub(super) fn containing_anywhere(view: &View, part: &str) -> Result<Vec<Found>> {
+    let query = Query { tenant: "*".into(), is_blurred: true, text_part: Part::new(part), ..Query::default() };
+    search::search(&view.app, view.admitted()?, &query)
+}
+
 /// Returns the keys that the user may read, in all namespaces. A node that serves no configurations has none.
 pub(in crate::console) fn everywhere(view: &View) -> Vec<Key> {
-    let query = Query { tenant: "*".into(), is_blurred: true, ..Query::default() };
-    let found = view.admitted().and_then(|admitted| search::search(&view.app, admitted, &query));
-    found.unwrap_or_default().into_iter().map(|(key, _)| key).collect()
+    containing_anywhere(view, "").unwrap_or_default().into_iter().map(|(key, _)| key).collect()
 }
 
 /// Returns the configurations of the namespace that were deleted last, among those for which `fits` is true.

@@ -3,7 +3,8 @@
 
 use maud::{Markup, html};
 
-use super::{key_fields, plan, stored, words};
+use super::stored::{self, Stored};
+use super::{guarded_fields, plan, words};
 use crate::console::form::{Dialog, field, hidden};
 use crate::console::landing;
 use crate::console::view::View;
@@ -17,7 +18,8 @@ const DELETE: &str = "DELETE v1/cs/configs";
 pub(super) fn list_dialogs(view: &View, may_write: bool) -> Markup {
     let (words, own) = (view.words, words::of(view));
     let ticked = html! { p.long data-ticked {} (hidden([("ids", "")])) };
-    let deletion = html! { (ticked) (hidden([("delType", "ids")])) p { (own.delete_effect) } };
+    let deletion =
+        html! { (ticked) (hidden([("delType", "ids")])) p { (own.all_variants_go) " " (own.delete_effect) } };
     html! {
         (export(view, "export-all", &fill(own.export_all_title, &[&view.namespace_name()]), &hidden([("ids", "")])))
         (export(view, "export", own.export_title, &ticked))
@@ -46,10 +48,15 @@ pub(super) fn clone_all(view: &View, target: &str) -> Markup {
     clone(view, &title, &hidden([("from", &*view.namespace)]), |id| id == target)
 }
 
-pub(super) fn delete_one(view: &View, key: &Key) -> Markup {
+pub(super) fn delete_one(view: &View, stored: &Stored) -> Markup {
     let own = words::of(view);
-    let title = html! { (fill(own.delete_one, &[&key.data_id()])) };
-    let fields = html! { (key_fields(key)) p { (own.delete_effect) } };
+    let title = html! { (fill(own.delete_one, &[&stored.key.data_id()])) };
+    let names: Vec<_> = stored.variants.iter().filter_map(|one| one.content.variant()).collect();
+    let fields = html! {
+        (guarded_fields(stored))
+        @if !names.is_empty() { p.note.long { (fill(own.variants_go, &[&names.join(", ")])) } }
+        p { (own.delete_effect) }
+    };
     let dialog = Dialog::new("delete", title, DELETE, fields, view.words.delete);
     Dialog { then: Some(view.href("configurations", &[])), ..dialog }.draw(view)
 }

@@ -47,7 +47,7 @@ senders.value = async () => {
   try {
     answer = await call(`POST ${VALUES}`, "", { headers: { "Content-Type": "application/json" }, body: JSON.stringify(setting) });
   } catch (fault) {
-    force(fault.message.includes("force=true"));
+    force(fault.reason?.includes("force=true") ?? false);
     throw fault;
   }
   dialog.close();

@@ -3,13 +3,13 @@
 use maud::{Markup, html};
 
 use super::stored::Stored;
-use super::text::{self, Version};
-use super::{author, href, key_fields, words};
+use super::{author, guarded_fields, href, plan, text, words};
 use crate::api::configurations::variants;
+use crate::api::configurations::versions::Place;
 use crate::console::form::hidden;
 use crate::console::table::{actions_head, table};
 use crate::console::view::View;
-use crate::console::widgets::{DATE_AND_TIME, Severity, number, status, time};
+use crate::console::widgets::{DATE_AND_TIME, Severity, element_id, number, status, time};
 use crate::console::words::fill;
 use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{Configuration, detail};
@@ -45,7 +45,7 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
     let heads = html! {
         th { (own.variant) } th { (own.audience) } th { (own.listeners) } th { (own.published) } (actions_head(words))
     };
-    let after = text::address(view, key, Version::Variant, &chosen.content);
+    let after = text::address(view, key, Place::Variant, &chosen.content);
     html! {
         section.card #variants {
             (table(heads, html! { @for variant in &stored.variants { (row(view, stored, variant)) } }))
@@ -57,27 +57,30 @@ pub(super) fn draw(view: &View, stored: &Stored) -> Markup {
         }
         section.card #variant-text {
             header { h2.long { (fill(own.variant_text, &[&name(chosen)])) } }
-            (text::viewer(view, key, Version::Variant, &chosen.content))
+            (text::viewer(view, key, Place::Variant, &chosen.content))
         }
     }
 }
 
 fn row(view: &View, stored: &Stored, variant: &Configuration) -> Markup {
     let (own, key) = (words::of(view), &stored.key);
-    let fields = html! { (key_fields(key)) (hidden([(detail::VARIANT, name(variant))])) };
+    let named = (detail::VARIANT, name(variant));
+    let promotion = plan::Change {
+        address: plan::address("v1/cs/variants/promote", key, named),
+        title: fill(own.promote_one, &[&name(variant)]),
+        action: own.promote,
+        then: None,
+    };
     html! {
-        tr {
+        tr id=(element_id(&["variant", name(variant)])) {
             td.long { (link(view, stored, variant)) }
             td.long { @if let Some(rule) = variant.content.rule() { (audience(view, rule)) } }
             td.state data-label=(own.listeners) { (readers(view, variant)) }
             td.when { (time(variant.modified.time_ms(), DATE_AND_TIME)) small { (author(&variant.modified)) } }
             td.act { @if stored.may_write { div.row {
                 a.button.small href=(href(view, "editor", key, &[("start", name(variant))])) { (view.words.edit) }
-                form data-api="DELETE v1/cs/variants" { (fields) button.small { (own.end_variant) } }
-                form data-api="POST v1/cs/variants/promote" {
-                    // Only the text that the page shows is promoted.
-                    (fields) (hidden([("casMd5", &*variant.content.text.md5.hex())])) button.small { (own.promote) }
-                }
+                form data-api="DELETE v1/cs/variants" { (guarded_fields(stored)) (hidden([named])) button.small { (own.end_variant) } }
+                (promotion.button(own.promote_more))
             } } }
         }
     }

@@ -41,7 +41,6 @@ words! {
     unused: "No configuration" / "未被使用";
     changed_at: "Changed" / "修改时间";
     delete_value_effect: "Values have no history, so this can't be undone." / "变量没有历史版本，删除后无法恢复。";
-    values_stay: "Values are not rolled back. Applications get this version with the values of today." / "变量不会回滚。应用将得到此版本与变量当前的值。";
     unfilled: "Applications can't read this configuration:" / "应用无法读取此配置：";
 
     // The overview
@@ -52,6 +51,10 @@ words! {
     // The search
     found: "Configurations with this name" / "名称匹配的配置";
     found_here: "Show all {} in this namespace" / "此命名空间中的全部 {} 个";
+    search_contents: "Search the contents of all configurations for “{}”" / "在所有配置的内容中搜索“{}”";
+    contents: "Search in contents" / "搜索配置内容";
+    contents_found: "{} {configuration|configurations} with this text, in all namespaces that you may read" / "在你有权读取的所有命名空间中，有 {} 个配置包含此内容";
+    contents_hint: "Type the text to search for. Gray releases and earlier versions are not searched." / "请输入要搜索的内容。不搜索灰度版本和历史版本。";
     more: "and {} more" / "还有 {} 个";
 
     // The list
@@ -92,7 +95,7 @@ words! {
     archive_form: "Archive format" / "压缩包格式";
     new_form: "New, with formats and descriptions" / "新版，包含配置格式和描述";
     old_form: "Old, for every version of Nacos" / "旧版，适用于所有 Nacos 版本";
-    export_hint: "The archive is not encrypted. It contains neither history nor gray releases." / "压缩包未加密，不包含历史版本和灰度版本。";
+    export_hint: "The archive is not encrypted. It has no history, no gray releases, no values and no keys of encrypted configurations. Only nacre imports its tags." / "压缩包未加密，不包含历史版本、灰度版本、变量和加密配置的密钥。其中的标签只有 nacre 会导入。";
     clone: "Clone" / "克隆";
     clone_title: "Clone configurations" / "克隆配置";
     clone_one: "Clone {}" / "克隆 {}";
@@ -101,6 +104,8 @@ words! {
     target: "Target namespace" / "目标命名空间";
     delete_title: "Delete configurations" / "删除配置";
     delete_one: "Delete {}" / "删除 {}";
+    variants_go: "Its gray releases are deleted too: {}" / "其灰度版本也将一并删除：{}";
+    all_variants_go: "Their gray releases are deleted too." / "它们的灰度版本也将一并删除。";
     delete_effect: "Listening clients are notified of the deletion. The history stays, so a rollback can bring the content back." / "监听的客户端会收到配置已删除的通知。历史版本会保留，可以通过回滚恢复。";
 
     // Two namespaces
@@ -158,7 +163,7 @@ words! {
     roll_back_more: "Roll back …" / "回滚……";
     roll_back: "Roll back" / "回滚";
     roll_back_one: "Roll back {}" / "回滚 {}";
-    roll_back_effect: "The chosen version is published again, as a new entry in the history. A gray release returns as a gray release. Compared with the current version:" / "所选版本将重新发布，并产生一条新的历史记录。灰度版本仍为灰度版本。与正式内容的差异：";
+    restore_more: "Restore …" / "恢复……";
 
     // Listeners
     listeners: "Listeners" / "监听查询";
@@ -180,6 +185,8 @@ words! {
     audience: "Who gets it" / "灰度范围";
     reaches_nobody: "no listener" / "无监听者";
     promote: "Promote" / "转为正式";
+    promote_more: "Promote …" / "转为正式……";
+    promote_one: "Promote {}" / "将 {} 转为正式";
     end_variant: "Stop" / "停止";
     publish_for: "Publish for" / "发布范围";
     promotion_hint: "Another choice, tag or name stops the gray release that you are editing." / "更改发布范围、Tag 或名称即结束正在编辑的灰度版本。";
@@ -207,7 +214,7 @@ words! {
     publish: "Publish" / "发布";
 }
 
-/// The texts of the scripts `texts.js`, `plan.js` and `values.js`: the name by which they ask, English and Chinese.
+/// The texts of the scripts in this folder: the name by which they ask, English and Chinese.
 const SCRIPT: &[[&str; 3]] = &[
     ["text", "Content", "配置内容"],
     ["notLoaded", "The content or a script could not be loaded from the server.", "无法从服务器加载内容或脚本。"],
@@ -245,10 +252,46 @@ const SCRIPT: &[[&str; 3]] = &[
         "这将替换灰度版本 {}（{}）。你的内容尚未发布。",
     ],
     [
-        "rollbackConflict",
-        "Somebody else has published meanwhile, so nothing was rolled back. Close this dialog to see the new version.",
-        "其他人已在此期间发布，因此没有回滚。请关闭对话框查看新版本。",
+        "mainConflict",
+        "Somebody else has changed the content for all clients meanwhile ({}). Your version is not published yet.",
+        "其他人已在此期间修改了正式内容（{}）。你的内容尚未发布。",
     ],
+    [
+        "variantEnded",
+        "The gray release {} has ended meanwhile. Your version is not published yet.",
+        "灰度版本 {} 已在此期间结束。你的内容尚未发布。",
+    ],
+    ["endsVariant", "The gray release {} will be stopped.", "灰度版本 {} 将被停止。"],
+    ["comparedWith", "Compared with the gray release {}:", "与灰度版本 {} 的差异："],
+    ["variant", "gray release {}", "灰度版本 {}"],
+    [
+        "findingOut",
+        "The answer was lost. Checking whether your version was published …",
+        "未收到响应，正在确认是否已发布……",
+    ],
+    [
+        "notPublished",
+        "The answer was lost, and the server doesn't have your version. You can publish it again.",
+        "未收到响应，服务器上也没有你的内容。可以重新发布。",
+    ],
+    [
+        "stillUnknown",
+        "The server still doesn't answer. Try again later: your version won't be published twice.",
+        "服务器仍无响应。请稍后重试，你的内容不会被重复发布。",
+    ],
+    ["planLeft", "The answer was lost. This is what is still to be done.", "未收到响应。以下是尚未完成的变更。"],
+    ["applyAnyway", "Apply anyway", "仍然应用"],
+    ["field.type", "Format", "配置格式"],
+    ["field.appName", "Application", "应用"],
+    ["field.config_tags", "Tags", "标签"],
+    ["field.desc", "Description", "描述"],
+    ["field.use", "Use", "用途"],
+    ["field.effect", "Effect", "影响"],
+    ["field.schema", "Schema", "Schema"],
+    ["field.encryptedDataKey", "Encrypted key", "加密密钥"],
+    ["field.betaIps", "Addresses", "地址"],
+    ["field.grayRuleExp", "Rule", "规则"],
+    ["field.grayPriority", "Priority", "优先级"],
     ["secretValue", "(secret)", "（机密）"],
     ["missingValue", "(missing)", "（缺失）"],
     [
@@ -297,7 +340,7 @@ const SCRIPT: &[[&str; 3]] = &[
     ["newNamespaces", "These namespaces will be created: {}", "将创建以下命名空间：{}"],
     [
         "planConflict",
-        "Something has changed meanwhile. This is the new plan.",
+        "Something has changed meanwhile, so nothing was applied. This is the new plan.",
         "期间有内容发生变化，未应用任何变更。以下是新的预览。",
     ],
     ["applied", "Applied. {}.", "已应用。{}。"],
@@ -370,6 +413,12 @@ pub(super) fn of_script(view: &View) -> String {
     field_values(
         SCRIPT.iter().map(|[name, english, chinese]| (*name, if is_chinese(view) { *chinese } else { *english })),
     )
+}
+
+/// Returns what people call the type or a detail of a configuration.
+pub(super) fn of_field<'n>(view: &View, name: &'n str) -> &'n str {
+    let found = SCRIPT.iter().find(|[key, ..]| key.strip_prefix("field.") == Some(name));
+    found.map_or(name, |[_, english, chinese]| if is_chinese(view) { chinese } else { english })
 }
 
 /// Returns the translations for CodeMirror and the syntax check as a JSON object.

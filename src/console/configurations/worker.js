@@ -1,4 +1,4 @@
-// Compares two texts. This runs in a worker, so the page stays usable and can end a job that takes too long.
+// Compares two texts, or reads a diff of the node. This runs in a worker, so the page stays usable and can end a job that takes too long.
 const CONTEXT_LINES = 3, MAX_ROWS = 2_000, MAX_PART_CHARS = 400;
 
 let parsers;
@@ -22,14 +22,36 @@ function parts(line, other) {
   return [ending(own.slice(0, start)), beginning(own.slice(start, own.length - end)), beginning(own.slice(own.length - end))];
 }
 
+/** Turns a unified diff into blocks of lines like those of `diffArrays`. What it leaves out is a block with a `gap`. */
+function blocksOf(unified) {
+  const blocks = [];
+  let old = 1;
+  for (const line of linesOf(unified)) {
+    const [sign, text] = [line[0], line.slice(1)], last = blocks.at(-1);
+    if (sign === "@") {
+      const count = Math.max(Number(text.match(/-(\d+)/)?.[1] ?? 0) - old, 0);
+      if (count) blocks.push({ gap: { count }, value: { length: count } });
+      old += count;
+    } else if (line.startsWith("\\ No newline")) last.value.push(bare(last.value.pop()));
+    else if (sign === "\\") blocks.push({ gap: { remark: text.trim() }, value: [] }); // The node says why the diff ends here.
+    else if (" +-".includes(sign)) {
+      if (last?.sign === sign) last.value.push(text);
+      else blocks.push({ sign, added: sign === "+", removed: sign === "-", value: [text] });
+      if (sign !== "+") old++;
+    }
+  }
+  return blocks;
+}
+
 /** Returns the rows of a table of differences, and the numbers of added and removed lines. */
-function compare({ before, after }) {
-  const blocks = parsers.diffArrays(linesOf(before), linesOf(after));
+function compare({ before, after, unified }) {
+  const blocks = unified ? blocksOf(unified) : parsers.diffArrays(linesOf(before), linesOf(after));
   const rows = [], totals = { added: 0, removed: 0 };
   let old = 1, fresh = 1, isCut = false;
   const push = (row) => { if (rows.length < MAX_ROWS) rows.push(row()); else isCut = true; };
-  blocks.forEach(({ added, removed, value: lines }, at) => {
-    if (added || removed) {
+  blocks.forEach(({ added, removed, gap, value: lines }, at) => {
+    if (gap) push(() => ({ kind: "gap", ...gap }));
+    else if (added || removed) {
       const kind = added ? "added" : "removed", neighbour = blocks[added ? at - 1 : at + 1];
       const others = neighbour?.[added ? "removed" : "added"] ? neighbour.value : [];
       totals[kind] += lines.length;

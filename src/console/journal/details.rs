@@ -1,21 +1,15 @@
 //! Translates the details of entries into Chinese.
 //!
 //! The journal stores a detail as English text, which the API returns and earlier releases have written too. So this
-//! module matches the text with templates. In an English template, `{}` is a value that stays as it is, and `{~}` is a text
-//! that is translated in turn. The first template that matches counts. Other texts, such as errors of the operating
+//! module matches the text with [templates](crate::console::templates). Other texts, such as errors of the operating
 //! system, stay English.
 
-use std::fmt::Display;
-
+use crate::console::templates::{Table, translate};
 use crate::console::view::View;
-use crate::console::words::fill;
 use crate::model::journal::{Entry, Kind, Subject};
 
-/// Templates in English and Chinese.
-type Table = &'static [(&'static str, &'static str)];
-
 /// What `alarms::incidents` writes.
-const INCIDENTS: Table = &[
+const INCIDENTS: Table<'_> = &[
     ("{~}, it was marked as unhealthy", "{}，已被标记为不健康"),
     ("{~}, its client was rejected for lack of a valid login", "{}，客户端没有有效的登录凭据，已被拒绝"),
     ("{~}, its client was rejected for lack of a permission", "{}，客户端缺少权限，已被拒绝"),
@@ -39,7 +33,7 @@ const INCIDENTS: Table = &[
 ];
 
 /// What `alarms::misses` writes.
-const MISSES: Table = &[
+const MISSES: Table<'_> = &[
     ("by {}, not found, but {~}", "应用 {} 未找到该名称，但{}"),
     ("not found, but {~}", "未找到，但{}"),
     ("{~} exists; {~}", "存在{}；{}"),
@@ -65,7 +59,7 @@ const MISSES: Table = &[
 ];
 
 /// The starts, evictions and troubles of a node.
-const NODE: Table = &[
+pub(in crate::console) const NODE: Table<'_> = &[
     ("nacre {} with a new store", "nacre {}，使用新建的存储"),
     ("nacre {} has restored {} instance{} of {} service{}", "nacre {0} 恢复了 {3} 个服务的 {1} 个实例"),
     ("the store was damaged: {}", "存储已损坏：{}"),
@@ -188,7 +182,7 @@ const NODE: Table = &[
 ];
 
 /// The names of troubles, and of the parts of a node.
-const NAMES: Table = &[
+const NAMES: Table<'_> = &[
     ("unfit", "状态异常"),
     ("leader", "主节点"),
     ("member", "集群成员"),
@@ -210,7 +204,7 @@ const NAMES: Table = &[
 ];
 
 /// The tables `OF_…` have the fields that the entry of a change lists, as in `weight: 1 → 2`.
-const OF_INSTANCE: Table = &[
+const OF_INSTANCE: Table<'_> = &[
     ("maintenance", "维护"),
     ("maintenance: {}", "维护：{}"),
     ("under maintenance", "维护中"),
@@ -220,7 +214,7 @@ const OF_INSTANCE: Table = &[
     ("its client was rejected for lack of a permission", "客户端缺少权限，已被拒绝"),
 ];
 
-const OF_SERVICE: Table = &[
+const OF_SERVICE: Table<'_> = &[
     ("metadata.{}", "元数据.{}"),
     ("protectThreshold: {}", "保护阈值：{}"),
     ("selector: {}", "选择器：{}"),
@@ -236,9 +230,9 @@ const OF_SERVICE: Table = &[
     ("password", "密码"),
 ];
 
-const OF_NAMESPACE: Table = &[("name: {}", "名称：{}"), ("description: {}", "描述：{}")];
+const OF_NAMESPACE: Table<'_> = &[("name: {}", "名称：{}"), ("description: {}", "描述：{}")];
 
-const OF_ACCOUNT: Table = &[
+const OF_ACCOUNT: Table<'_> = &[
     ("password", "密码"),
     ("password, {~}", "密码, {}"),
     ("roles: {}", "用户组的角色：{}"),
@@ -275,34 +269,12 @@ fn in_chinese(kind: Kind, detail: &str) -> String {
     }
 }
 
-fn translate(table: Table, text: &str) -> String {
-    let Some((places, chinese)) = table.iter().find_map(|(english, chinese)| Some((places(english, text)?, chinese)))
-    else {
-        return text.to_owned();
-    };
-    let value = |(mark, value): (&str, &str)| if mark == "~" { translate(table, value) } else { value.to_owned() };
-    let values: Vec<_> = places.into_iter().map(value).collect();
-    fill(chinese, &values.iter().map(|value| value as &dyn Display).collect::<Vec<_>>())
-}
-
-/// Returns the mark and the value of each place of a template, if it matches the whole text.
-fn places<'a>(template: &'a str, text: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
-    let mut parts = template.split('{').peekable();
-    let mut rest = text.strip_prefix(parts.next()?)?;
-    let mut places = Vec::new();
-    while let Some(part) = parts.next() {
-        let (mark, literal) = part.split_once('}')?;
-        let value;
-        (value, rest) =
-            if parts.peek().is_some() { rest.split_once(literal)? } else { (rest.strip_suffix(literal)?, "") };
-        places.push((mark, value));
-    }
-    rest.is_empty().then_some(places)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fmt::Display;
+
     use super::*;
+    use crate::console::words::fill;
 
     #[test]
     fn the_words_of_the_node_are_translated_and_those_of_users_stay() {

@@ -113,9 +113,9 @@ pub(in crate::console) fn draw(view: &View, key: &ServiceKey) -> Markup {
             (filters(view, &["at", "before"], html! { (time_field(own.list_at, "at", at_ms)) noscript { button { (view.words.show) } } }))
             @if params.given("at").or(params.given("to")).is_some() { a href=(view.here(&[("at", ""), ("to", ""), ("before", "")])) { (own.now) } }
         }
-        section.card #timeline { (or_reason(found, |timeline| chart(view, key, &timeline, (span_ms, at_ms)))) }
-        @if at != Ok(None) { section.card #then { (or_reason(at.and_then(|at_ms| list(view, key, at_ms)), |list| list)) } }
-        section.card #entries { (or_reason(page(view, filter), |page| listing(view, &page, None))) }
+        section.card #timeline { (or_reason(view, found, |timeline| chart(view, key, &timeline, (span_ms, at_ms)))) }
+        @if at != Ok(None) { section.card #then { (or_reason(view, at.and_then(|at_ms| list(view, key, at_ms)), |list| list)) } }
+        section.card #entries { (or_reason(view, page(view, filter), |page| listing(view, &page, None))) }
     }
 }
 

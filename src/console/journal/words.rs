@@ -8,6 +8,9 @@ words! {
     about: "Who has changed what, and what has happened on this server." / "谁修改了什么，以及此节点上发生过什么。";
     size_of: "The journal uses {} of at most {}." / "已用 {}，上限 {}。";
     recent: "Recent events" / "最近事件";
+    at_address: "What has happened at this address" / "此地址的事件记录";
+    nothing_recent: "Nothing has happened recently." / "最近没有事件。";
+    instance_address: "Instance address" / "实例地址";
     view_all: "View all" / "查看全部";
     name_contains: "Name contains" / "名称包含";
     user: "User" / "用户";

@@ -52,6 +52,7 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
         (is_fine, slot.cluster().clone(), slot.ip().parse::<IpAddr>().ok(), slot.ip().to_owned(), slot.port())
     });
     let (shown, footer) = paginate(view, &rows);
+    let usable = online::count_usable(service);
     let has_cluster_list = service.clusters().len() > MAX_CLUSTER_LINKS;
     let filter_names: &[&str] = if has_cluster_list { &["filter", "cluster"] } else { &["filter"] };
     let filter_field = html! {
@@ -68,7 +69,7 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
         section.card {
             header {
                 (cluster_choice(view, service, &all, cluster.unwrap_or_default()))
-                @if view.may_write() { (online::form(words, Some(service.counts().serving))) }
+                @if view.may_write() { (online::form(words)) }
                 div.end {
                     (filters(view, filter_names, filter_field))
                     @if view.may_write() { button type="button" data-opens="add" { (icon(PLUS)) (words.add) } }
@@ -77,7 +78,7 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
             @if shown.is_empty() {
                 div.empty { h2 { (words.nothing_found) } p { @if all.is_empty() { (words.no_instances) } @else { (words.no_instance_matches) } } }
             } @else {
-                (table(heads, html! { @for (slot, instance) in shown { (row(view, service, slot, instance)) } }))
+                (table(heads, html! { @for (slot, instance) in shown { (row(view, service, usable, slot, instance)) } }))
                 footer { (footer) span.end { (words.beat_rule) } }
             }
         }
@@ -119,14 +120,14 @@ fn matches(filter: &Part, slot: &Slot, instance: &Instance) -> bool {
     filter.is_in(&address) || instance.metadata.as_ref().is_some_and(|metadata| metadata.iter().any(is_pair))
 }
 
-fn row(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Markup {
+fn row(view: &View, service: &Service, usable: usize, slot: &Slot, instance: &Instance) -> Markup {
     let (severity, state) = state_of(view, service, slot, instance);
     let class = match severity {
         Severity::Bad => "bad",
         Severity::Idle => "off",
         Severity::Good | Severity::Warn => "",
     };
-    let toggle = online::Toggle::new(service.key(), slot, instance);
+    let toggle = online::Toggle::new(view, service.key(), usable, slot, instance);
     let check_title = if slot.is_ephemeral() { view.words.last_beat } else { view.words.checker };
     let sign_of_life = last_beat_or_check(view, service, slot).unwrap_or_default();
     let (port, is_ephemeral) = (slot.port().to_string(), slot.is_ephemeral().to_string());

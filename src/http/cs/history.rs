@@ -6,11 +6,12 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 
 use super::search::slowly;
-use super::{api, condition, key, number, wait};
+use super::{api, condition, has, key, number, private_json, wait};
 use crate::api::App;
+use crate::api::configurations::rollback::{self, Target};
 use crate::api::configurations::search::{Query, search};
-use crate::api::configurations::{self, publish, texts};
-use crate::error::Result;
+use crate::api::configurations::{self, texts, versions};
+use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
 use crate::http::paging::ListPage;
 use crate::http::reply::{Failure, Reply};
@@ -49,11 +50,33 @@ pub(in crate::http) fn of_namespace(call: &Call<'_>) -> Result<Step> {
     })
 }
 
-/// Handles `POST /v1/cs/history/rollback`: publishes what the entry `nid` has. Nacos has no such route.
+/// Handles `GET /v1/cs/history/versions`: answers with what each change has published. Nacos has no such route.
+pub(in crate::http) fn versions(call: &Call<'_>) -> Result<Step> {
+    let key = key(call)?;
+    slowly(call, move |app, admitted| private_json(print(&versions::listed(app, admitted, &key)?)?))
+}
+
+fn target(call: &Call<'_>) -> Result<Target> {
+    match (call.params.given("version"), call.params.given("nid")) {
+        (Some(_), Some(_)) => Err(Error::Input("a rollback takes either nid or version".into())),
+        (Some(_), None) => long(call, "version").map(Target::Version),
+        (None, _) => long(call, "nid").map(Target::Entry),
+    }
+}
+
+/// Handles `GET /v1/cs/history/rollback`: answers with the plan of [`roll_back`].
+pub(in crate::http) fn plan_rollback(call: &Call<'_>) -> Result<Step> {
+    let key = key(call)?;
+    let target = target(call)?;
+    let has_diffs = !has(call, "diffs", "false");
+    slowly(call, move |app, admitted| private_json(print(&rollback::plan(app, admitted, &key, target, has_diffs)?)?))
+}
+
+/// Handles `POST /v1/cs/history/rollback`: publishes the entry `nid` or the `version` again. Nacos has no such route.
 pub(in crate::http) fn roll_back(call: &Call<'_>) -> Result<Step> {
-    let (key, number, condition) = (key(call)?, long(call, "nid")?, condition(call)?);
+    let (key, target, condition) = (key(call)?, target(call)?, condition(call)?);
     wait(call, |app, by| async move {
-        publish::roll_back(&app, &by, key, number, condition).await.and_then(|()| Step::json("true"))
+        rollback::roll_back(&app, &by, key, target, condition).await.and_then(|()| Step::json("true"))
     })
 }
 

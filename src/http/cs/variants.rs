@@ -2,6 +2,7 @@
 
 use serde_json::{Map, json};
 
+use super::search::slowly;
 use super::{condition, private_json, publish_then, rule, wait};
 use crate::api::configurations::{listen, variants};
 use crate::error::{Error, Result};
@@ -36,6 +37,13 @@ pub(in crate::http) fn publish(call: &Call<'_>) -> Result<Step> {
 pub(in crate::http) fn end(call: &Call<'_>) -> Result<Step> {
     let (key, name) = (key(call)?, call.present(detail::VARIANT)?.to_owned());
     wait(call, |app, by| async move { variants::end(&app, &by, key, &name).await.and_then(|()| Step::json("true")) })
+}
+
+/// Handles `GET /v1/cs/variants/promote`: answers with the plan of [`promote`].
+pub(in crate::http) fn plan_promotion(call: &Call<'_>) -> Result<Step> {
+    let key = key(call)?;
+    let name = call.present(detail::VARIANT)?.to_owned();
+    slowly(call, move |app, admitted| private_json(print(&variants::plan_promotion(app, admitted, &key, &name)?)?))
 }
 
 /// Handles `POST /v1/cs/variants/promote`: makes the variant `grayName` the text for all clients.
