@@ -53,10 +53,13 @@ function match(old, fresh) {
 
 let goneSince = 0, asked = 0;
 
+async function fetchPage() {
+  const answer = await fetch(location.href, { headers: ours });
+  return new DOMParser().parseFromString(await answer.text(), "text/html");
+}
+
 async function refresh() {
-  const address = location.href, number = ++asked;
-  const answer = await fetch(address, { headers: ours });
-  const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+  const address = location.href, number = ++asked, page = await fetchPage();
   const login = ({ body }) => body.classList.contains("login") && (body.dataset.user ?? "");
   if (login(page) !== login(document)) return hasTypedText() ? askForLogin(page) : location.reload(); // The user has logged in or out.
   if (!page.documentElement.dataset.started) throw new Error("a proxy answers");
@@ -298,25 +301,38 @@ function toggle(form, button) {
   dialog.querySelector("[data-addresses]").textContent = addresses(each.slice(0, NAMED)) + (each.length > NAMED ? ` … (${each.length})` : "");
   const asked = button.cloneNode(); // A refresh may turn the button into the opposite one.
   senders.offline = async ({ elements: { until, reason } }) => {
-    await verify(note.textContent, warn);
+    const shown = note.textContent;
+    await requireLogin(); // That also refreshes the rows.
+    if (![shown, ""].includes(warn())) throw { message: notices.meanwhile };
     dialog.close();
     return enable(form, asked, each.map((one) => ({ ...one, isMaintenance: until.value === "online" })), reason.value);
   };
   open(dialog);
 }
 
-/** Throws if the warning that a dialog has `shown` is outdated. `redraw` takes it anew from the page, and returns it. */
-async function verify(shown, redraw) {
-  await requireLogin();
-  const warning = redraw();
-  if (warning && warning !== shown) throw { message: notices.meanwhile };
+/** Returns what the page has given a field or a warning. Other outputs only inform, and may change all the time. */
+const storedValue = (field) => field?.matches("output:not(.note)") || (field?.defaultValue ?? field?.querySelector("[selected]")?.value);
+
+/** Throws if the stored values in a dialog have changed since it was drawn. It gets the new ones, except where the user has typed. */
+async function verify(form) {
+  const page = await fetchPage().catch(() => null), fresh = page?.getElementById(form.parentNode.id)?.firstChild;
+  if (!fresh) return; // The API will say what is wrong.
+  if (form.querySelector("output")) {
+    const button = page.getElementById(rowButton.closest("[id]").id)?.querySelector(`[data-opens="${rowButton.dataset.opens}"]`);
+    fillFromRow(fresh, button ? JSON.parse(button.dataset.fills) : row);
+  }
+  const changed = [...fresh.elements].filter((field, at) => storedValue(field) !== storedValue(form.elements[at]));
+  if (!changed.length) return;
+  const values = changed.filter(({ labels }) => labels?.length).map((field) => `${field.labels[0].firstChild.textContent}: ${storedValue(field)}`);
+  match(form, fresh);
+  throw { message: [notices.meanwhile, ...values].join("\n") };
 }
 
 /** Sends a form as its attributes say. */
 async function send(form) {
-  const again = form.querySelector("[data-repeats]"), warning = form.querySelector("[data-verified]");
+  const again = form.querySelector("[data-repeats]");
   if (again && again.value !== form.elements[again.dataset.repeats].value) throw { message: again.dataset.differs };
-  if (warning) await verify(warning.value, () => (warning.value = JSON.parse(rowButton.dataset.fills)[warning.name]));
+  if (form.closest("dialog") && /^(PUT|DELETE) /.test(form.dataset.api)) await verify(form);
   const fields = parameters(form);
   try {
     for (const [api, values] of [[form.dataset.api, fields], ...keyChanges(form, fields)]) await call(api, values);
@@ -411,18 +427,20 @@ const switches = {
 /** The button of a row that was pressed last, and its values then. One dialog may open another one for the same row. */
 let rowButton, row = {};
 
+function fillFromRow(place, values) {
+  for (const field of place.querySelectorAll("input, output, textarea")) {
+    if (field.name in values) field.defaultValue = values[field.name];
+    if (field.matches("textarea")) field.disabled = !(field.name in values); // The page doesn't contain metadata that are very long.
+  }
+}
+
 function open(dialog, button) {
   dialog.querySelector("form[data-api]")?.reset();
   if (button?.dataset.fills) {
     rowButton = button;
     row = JSON.parse(button.dataset.fills);
   }
-  if (dialog.querySelector("output")) { // The dialog belongs to a row, so its fields start with the values of the row.
-    for (const field of dialog.querySelectorAll("input, output, textarea")) {
-      if (field.name in row) field.value = field.defaultValue = row[field.name];
-      if (field.matches("textarea")) field.disabled = !(field.name in row); // The page doesn't contain metadata that are very long.
-    }
-  }
+  if (dialog.querySelector("output")) fillFromRow(dialog, row); // Only a dialog that belongs to a row has such an element.
   const error = dialog.querySelector("[role=alert]");
   if (error) error.hidden = true;
   dialog.showModal();

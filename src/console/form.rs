@@ -6,8 +6,8 @@
 //! text area with `data-lines` become a JSON object too. With `data-changed`, the script sends only the fields that the
 //! user has changed, so that two people who edit the same instance do not undo each other's changes.
 //! For the same reason, only the changed and removed keys of a text area with `data-by-key` are sent, to the path in
-//! this attribute. An `output` with `data-verified` is a warning from the row of the dialog. The script looks at the row again
-//! before it sends the form, and asks once more if the warning has changed.
+//! this attribute. Before a dialog replaces or deletes something, the script fetches the page again, and asks once more
+//! if a field or a warning (`output.note`) has another stored value by now.
 
 use maud::{Markup, html};
 
@@ -53,7 +53,7 @@ impl<'a> Dialog<'a> {
                 form data-api=(self.api) data-then=[&self.then] data-carries=(self.carries) data-changed[self.is_partial] {
                     h2.long id=(heading) { (self.title) }
                     (self.fields)
-                    p.note.bad role="alert" hidden {}
+                    p.note.bad.verbatim role="alert" hidden {}
                     menu {
                         (self.more)
                         button type="button" data-closes { (view.words.cancel) }

@@ -109,9 +109,8 @@ fn draw_row(view: &View, row: &Row) -> Markup {
 
 fn actions(words: &Words, row: &Row, name: &str, description: &str) -> Markup {
     let values = field_values([
-        ("id", &*row.id),
         ("name", name),
-        ("namespace", &row.id),
+        ("namespace", &*row.id),
         ("namespaceId", &row.id),
         ("customNamespaceId", &row.id),
         ("namespaceShowName", name),
@@ -142,7 +141,7 @@ fn dialogs(view: &View) -> Markup {
     };
     let description =
         || field(words.description, html! { input name="namespaceDesc" maxlength="256" autocomplete="off"; }, "");
-    let title = |text: &str| html! { (text) " " output name="id" {} };
+    let title = |text: &str| html! { (text) " " output name="namespace" {} };
     let id = html! {
         input name="customNamespaceId" maxlength="128" pattern="[A-Za-z0-9_\\-]+" autocomplete="off" spellcheck="false"
             title=(words.id_rule) data-asks=(IS_TAKEN) data-taken=(words.id_taken);

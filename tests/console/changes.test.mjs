@@ -33,14 +33,14 @@ test("a new service opens, with the settings that were given", async (t) => {
   );
 });
 
-test("a refused change shows the server's words and keeps what was typed", async (t) => {
+test("a refused change says why and keeps what was typed", async (t) => {
   const tab = await console.open(t, "services");
   await tab.getByRole("button", { name: "New service" }).click();
   const dialog = tab.getByRole("dialog");
   await dialog.getByLabel("Service").fill("cart-service");
   tab.complaints.length = 0;
   await dialog.getByRole("button", { name: "Create" }).click();
-  await dialog.getByRole("alert").getByText("already exists").waitFor();
+  await dialog.getByRole("alert").getByText("exists already").waitFor();
   assert.equal(await dialog.getByLabel("Service").inputValue(), "cart-service");
   assert.equal(tab.complaints.splice(0).length > 0, true, "the refusal has the status 400");
 });

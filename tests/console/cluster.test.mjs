@@ -65,9 +65,12 @@ test("a killed server turns DOWN, an open part stays open, and no further server
   await lineOf(tab, servers[2]).getByText("DOWN", { exact: true }).waitFor();
   await becomes(() => tile(tab, "Failures tolerated").textContent(), "0 of 3 members");
   await tab.getByText("No further member may fail.").waitFor();
+  await tab.getByText(`may be missing on ${servers[2].address}`).waitFor();
+  assert.equal(await tab.getByText("all members have all changes").count(), 0);
   assert.equal(await lineOf(tab, servers[2]).getAttribute("open"), "");
   await servers[2].start();
   await becomes(() => tile(tab, "Failures tolerated").textContent(), "1 of 3 members");
+  await tab.getByText("all members have all changes").waitFor();
   assert.deepEqual(tab.complaints, []);
   await tab.context().close();
 });

@@ -85,8 +85,17 @@ export class Configurations {
 export function expectRefusals(tab, status) {
   const { complaints } = tab, push = complaints.push.bind(complaints);
   const isExpected = (text) => text.startsWith(`${status} `) || text.includes(`status of ${status}`);
-  Object.defineProperty(complaints, "push", { value: (text) => isExpected(text) || push(text) });
+  Object.defineProperty(complaints, "push", { configurable: true, value: (text) => isExpected(text) || push(text) });
 }
+
+/** Lets requests of the tab fail without an answer. */
+export function expectLosses(tab) {
+  const { complaints } = tab, push = complaints.push.bind(complaints);
+  Object.defineProperty(complaints, "push", { configurable: true, value: (text) => text.includes("net::ERR_") || push(text) });
+}
+
+/** The changes of the format, the details and the rule that a dialog shows. */
+export const changedFields = (tab) => tab.locator("dialog[open] .changed").allTextContents();
 
 /** The rows of a table of differences that were added or removed, each as its sign and its text. */
 export function changedLines(place) {

@@ -62,7 +62,7 @@ test("a text stays text, and follows changes", async (t) => {
 test("the history compares versions and rolls back, unless somebody else has published", async (t) => {
   for (const text of ["v=1\n", "v=2\n", "v=3\n"]) await api().publish("versions", text);
   const tab = await console.open(t, "configuration?dataId=versions&part=history");
-  expectRefusals(tab, 500);
+  expectRefusals(tab, 400);
   const rows = tab.locator("#history tbody tr"), compared = () => changedLines(tab.locator("#compared"));
   assert.match(await rows.last().innerText(), /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\s+created\s+127\.0\.0\.1/);
   await becomes(compared, ["−v=2", "+v=3"]);
@@ -79,10 +79,9 @@ test("the history compares versions and rolls back, unless somebody else has pub
   assert.deepEqual(await accessibilityFaults(tab), []);
   await api().publish("versions", "v=4\n");
   await confirm(tab, "Roll back");
-  await tab.getByText("nothing was rolled back").waitFor();
-  await confirm(tab, "Cancel");
-  await becomes(() => rows.count(), 4);
-  await rollBack(["−v=4", "+v=1"]);
+  await tab.getByText("nothing was applied").waitFor();
+  await becomes(() => changedLines(tab.getByRole("dialog")), ["−v=4", "+v=1"]);
+  assert.equal(await api().read("versions"), "v=4\n");
   await confirm(tab, "Roll back");
   await becomes(() => api().read("versions"), "v=1\n");
   await becomes(() => rows.locator(".status").allTextContents(), ["rolled back", "updated", "updated", "updated", "created"]);

@@ -7,6 +7,17 @@ import { fill } from "./data.mjs";
 import { startProxy } from "./proxy.mjs";
 import { startServer } from "./server.mjs";
 
+export const PASSWORD = "a-Long-1-Password";
+
+/** Sends the login form in `place`, and waits until it is gone. */
+export async function logIn(place, user = "nacos") {
+  const form = place.locator("form[action=login]");
+  await form.locator("[name=username]").fill(user);
+  await form.locator("[name=password]").fill(PASSWORD);
+  await form.locator("button").click();
+  await form.waitFor({ state: "detached" });
+}
+
 /** Starts a server and a browser for the tests of a file, and ends them afterwards. */
 export function useConsole() {
   const console = new Console();
@@ -42,6 +53,16 @@ class Console {
   async startAnother(flags, variables) {
     const server = await startServer(flags, variables);
     this.#others.push(server);
+    return server;
+  }
+
+  /** Starts another server that asks for logins. Its `call` and its `headers` are those of the admin. */
+  async startProtected(variables = {}) {
+    const server = await this.startAnother(["--auth"], { NACRE_AUTH_ADMIN_PASSWORD: PASSWORD, ...variables });
+    const { accessToken } = JSON.parse(await server.call("POST", "auth/login", { username: "nacos", password: PASSWORD }));
+    const call = server.call.bind(server);
+    server.headers = { Authorization: `Bearer ${accessToken}` };
+    server.call = (method, path, parameters, headers) => call(method, path, parameters, { ...server.headers, ...headers });
     return server;
   }
 

@@ -5,12 +5,11 @@ import { NARROW, WIDE, accessibilityFaults } from "./browser.mjs";
 import { Configurations, changedLines, expectRefusals } from "./configurations.mjs";
 import { useConsole } from "./console.mjs";
 import { HOSTILE } from "./data.mjs";
+import { paste, publish, publishFor, review, textOf } from "./editor.mjs";
 import { becomes } from "./until.mjs";
 
 const console = useConsole();
 const api = () => new Configurations(console.server);
-const textOf = (tab) => tab.getByRole("textbox", { name: "Content", exact: true });
-const review = (tab) => tab.getByRole("button", { name: "Review and publish" }).click();
 
 /** Publishes a text, and opens it in the editor with the cursor at its start. */
 async function edit(t, key, content) {
@@ -22,20 +21,6 @@ async function edit(t, key, content) {
 
 async function press(tab, ...keys) {
   for (const key of keys) await tab.keyboard.press(key);
-}
-
-async function paste(tab, text) {
-  await textOf(tab).press("Control+a");
-  await textOf(tab).evaluate((content, text) => {
-    const clipboardData = new DataTransfer();
-    clipboardData.setData("text/plain", text);
-    content.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
-  }, text);
-}
-
-async function publish(tab, name = "Publish") {
-  await tab.getByRole("dialog").getByRole("button", { name, exact: true }).click();
-  await tab.waitForURL(/\/configuration\?/);
 }
 
 test("a new configuration gets its format from its name, and is shown after it is published", async (t) => {
@@ -182,13 +167,6 @@ test("a new configuration doesn't replace one that appears under its name", asyn
   assert.equal(await api().read("taken"), "theirs");
 });
 
-async function publishFor(tab, text, audience, label, rule) {
-  await paste(tab, text);
-  await review(tab);
-  await tab.getByLabel("Publish for").selectOption({ label: audience });
-  await tab.getByRole("dialog").getByLabel(label).fill(rule);
-}
-
 test("a beta text is published for some addresses, ended, and published for all", async (t) => {
   const tab = await edit(t, "trial", "old");
   const publishBeta = async (text) => {
@@ -214,7 +192,7 @@ test("a beta text is published for some addresses, ended, and published for all"
   assert.equal(JSON.parse(await api().read({ dataId: "trial", beta: true })).data, null);
 });
 
-test("a rule shows whom it would reach, and one click promotes its variant", async (t) => {
+test("a rule shows whom it would reach, and its variant is promoted", async (t) => {
   const tab = await edit(t, "canary", "old"), stop = new AbortController();
   t.after(() => stop.abort());
   const polls = (async () => {
@@ -228,6 +206,7 @@ test("a rule shows whom it would reach, and one click promotes its variant", asy
   await publish(tab, "Publish as gray release");
   await tab.locator("#variants").getByText("1 of 1").waitFor();
   await tab.getByRole("button", { name: "Promote" }).click();
+  await tab.getByRole("dialog").getByRole("button", { name: "Promote" }).click();
   await tab.locator("#current").waitFor();
   assert.equal((await api().details("canary")).content, "new");
   await tab.getByRole("link", { name: "History" }).click();

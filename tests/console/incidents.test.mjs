@@ -39,7 +39,7 @@ test("a suspect is one click from its diff and its rollback", async (t) => {
   await tab.locator("#attention").getByRole("link", { name: "payment.yaml" }).click();
   await tab.locator("#compared").getByText("pool: 10").waitFor();
   await tab.getByRole("button", { name: "Restore the earlier version" }).click();
-  await tab.locator("dialog#rollback").getByRole("button", { name: "Roll back" }).click();
+  await tab.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
   await becomes(() => server.call("GET", "cs/configs", key), "pool: 10");
 });
 

@@ -16,6 +16,7 @@ export const PAGES = [
   { name: "clients", address: "clients", isList: true },
   { name: "machine", address: "clients?ip=10.0.4.1", isList: true },
   { name: "configurations", address: "configurations", isList: true },
+  { name: "contents", address: "configurations?part=contents&content=port" },
   { name: "values", address: "configurations?part=values" },
   { name: "configuration", address: "configuration?dataId=order-service.yaml", shows: ".cm-line span" },
   { name: "history", address: "configuration?dataId=order-service.yaml&part=history", shows: ".diff table" },

@@ -94,13 +94,13 @@ test("two namespaces are compared side by side, and one is cloned into the other
   for (const name of ["differs", "typed"]) await tab.locator("summary", { hasText: name }).click();
   const lines = () => tab.locator("[data-split] tr").evaluateAll((rows) => rows.map(({ cells }) => [cells[1].textContent, cells[3].textContent]));
   await becomes(lines, [["a", "a"], [HOSTILE, "b"], ["", "b2"], ["c", "c"]]);
-  await tab.getByText("type: yaml").waitFor();
+  await tab.getByText("Format yaml").waitFor();
   await tab.getByRole("link", { name: `Only in ${HOSTILE}` }).click();
   await becomes(states, [`Only in ${HOSTILE}`]);
 
   await button(tab, "Clone all").click();
   await button(tab, "Show the plan").click();
-  await tab.locator("#plan").getByText("type: yaml → text").waitFor();
+  await tab.locator("#plan").getByText("Format yaml → text").waitFor();
   await button(tab, "Apply").click();
   await tab.getByRole("link", { name: /Equal\s*4/ }).waitFor();
 });

@@ -1,14 +1,9 @@
 // Tests what users see of a restart, on a page that is open meanwhile and on the page about the last start.
 import assert from "node:assert/strict";
-import { open, readdir } from "node:fs/promises";
-import { join } from "node:path";
 import { test } from "node:test";
 import { Configurations } from "./configurations.mjs";
 import { useConsole } from "./console.mjs";
 import { becomes } from "./until.mjs";
-
-/** The number of bytes at the beginning of the log that a test leaves undamaged. */
-const KEPT_BYTES = 4_000;
 
 const console = useConsole();
 
@@ -48,23 +43,11 @@ test("a first start and a server that stores nothing say so", async (t) => {
   await tab.getByText("nacre.store.durability=synced").waitFor();
 });
 
-/**
- * Overwrites the log except for its beginning. A smaller part might only contain rows that the store has written again
- * since.
- */
-async function damage(data) {
-  const [generation] = (await readdir(data, { withFileTypes: true })).filter((entry) => entry.isDirectory());
-  const file = await open(join(data, generation.name, "db"), "r+");
-  const { size } = await file.stat();
-  await file.write(Buffer.alloc(size - KEPT_BYTES, 7), 0, size - KEPT_BYTES, KEPT_BYTES);
-  await file.close();
-}
-
 test("a damaged store is not called whole", async (t) => {
   const server = await console.startAnother();
   await server.load({ services: 20, instances: 10 });
   await server.kill();
-  await damage(join(server.home, "data"));
+  await server.damage();
   await server.start();
   const report = JSON.parse(await server.call("GET", "ns/operator/restore"));
   assert.ok(report.skipped_rows > 0);
@@ -80,7 +63,7 @@ test("after damage, a lost configuration is published again, and then an operato
   await server.load({ services: 20, instances: 10 });
   await api.publish("lost", "x");
   await server.kill();
-  await damage(join(server.home, "data"));
+  await server.damage();
   await server.start();
   assert.equal(await api.read("never"), 503);
   const tab = await console.open(t, "editor?dataId=lost", { root: server.url });

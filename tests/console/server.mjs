@@ -1,7 +1,7 @@
 // Runs a nacre process with its own home folder, and sends requests to its API.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, open, readFile, rm } from "node:fs/promises";
+import { mkdtemp, open, readFile, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +10,8 @@ import { becomes } from "./until.mjs";
 
 const HOST = "127.0.0.1";
 const READY_PAUSE_MS = 50;
+/** The number of bytes at the beginning of the log that a test leaves undamaged. */
+const KEPT_BYTES = 4_000;
 
 /** Starts a server with an empty home folder on a free port. It gets the `flags` and the environment `variables`. */
 export async function startServer(flags = [], variables = {}) {
@@ -79,6 +81,19 @@ class Server {
     const ended = once(this.#process, "exit");
     this.#process.kill("SIGKILL");
     await ended;
+  }
+
+  /**
+   * Overwrites the log except for its beginning. A smaller part might only contain rows that the store has written again
+   * since.
+   */
+  async damage() {
+    const data = join(this.home, "data");
+    const [generation] = (await readdir(data, { withFileTypes: true })).filter((entry) => entry.isDirectory());
+    const file = await open(join(data, generation.name, "db"), "r+");
+    const { size } = await file.stat();
+    await file.write(Buffer.alloc(size - KEPT_BYTES, 7), 0, size - KEPT_BYTES, KEPT_BYTES);
+    await file.close();
   }
 
   /** Stops the process and deletes its home folder. */

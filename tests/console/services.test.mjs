@@ -10,7 +10,7 @@ const LIMIT_BYTES = 60_000;
 
 const console = useConsole();
 
-const names = (tab) => tab.locator("tbody td.long a").allTextContents();
+const names = (tab) => tab.locator("tbody td.name a").allTextContents();
 const addresses = (tab) => tab.locator("tbody td.mono a").allTextContents();
 
 test("typing filters the services", async (t) => {

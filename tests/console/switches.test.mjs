@@ -44,7 +44,7 @@ test("a switch is changed, comes first, and starts from its new value the next t
 test("a refusal stands beside the field, which keeps what was typed", async (t) => {
   const tab = await console.open(t, "switches");
   await change(tab, "defaultPushCacheMillis", "5");
-  await tab.getByRole("alert").getByText("min cache time for http or tcp is too small(<10000)").waitFor();
+  await tab.getByRole("alert").getByText("The value must be at least 10000 ms.").waitFor();
   assert.equal(await tab.getByRole("dialog").getByLabel("Value").inputValue(), "5");
   assert.equal((await switches()).defaultPushCacheMillis, 10_000);
   assert.ok(tab.complaints.splice(0).length > 0, "the refusal has the status 400");

@@ -89,5 +89,5 @@ test("the editor shows values, names a missing one before the review, and asks b
   assert.equal(await api.read("shop.yaml"), "port: 80");
   await tab.getByRole("link", { name: "History" }).click();
   await tab.getByRole("button", { name: "Roll back" }).first().click();
-  await tab.getByText("Values are not rolled back.").waitFor();
+  await tab.getByText("Its values are not rolled back").waitFor();
 });

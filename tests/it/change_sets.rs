@@ -6,6 +6,7 @@ mod owners;
 mod preload;
 mod readers;
 mod sources;
+mod versions;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

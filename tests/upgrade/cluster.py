@@ -174,11 +174,24 @@ class Publisher:
             eventually(self.publish, node, next(self.names))
         for node in self.nodes:
             eventually(self.check_texts, node)
+        eventually(self.check_guard, self.nodes[0], min(self.published))
 
     def publish(self, node, name):
         answer = node.call("POST", "cs/configs", dataId=name, group=WRITTEN, content=f"This is {name}.")
         that(answer == "true", f"{node.home.name} answers {answer} to a publication")
         self.published.add(name)
+
+    def check_guard(self, node, name):
+        """Checks that a replaced member takes a change with the token of a plan once, whatever the others run."""
+        key = {"dataId": name, "group": WRITTEN}
+        version = node.get("cs/history/versions", **key)[0]["version"]
+        seen = node.get("cs/history/rollback", version=version, **key)["entries"][0]["token"]
+        node.call("POST", "cs/configs", content=f"This is {name}.", seen=seen, **key)
+        try:
+            answer = node.call("POST", "cs/configs", content="This is outdated.", seen=seen, **key)
+        except Failure as refusal:
+            answer = str(refusal)
+        that("the plan is outdated" in answer, f"{node.home.name} answers {answer} to an outdated publication")
 
     def check_texts(self, node):
         """Checks that a member has exactly the published texts."""

@@ -54,6 +54,6 @@ impl Losses {
 
     /// Draws the element that shows the text of [`describe`](Self::describe).
     pub(super) fn output() -> Markup {
-        html! { output.note.bad.verbatim name="lost" data-verified {} }
+        html! { output.note.bad.verbatim name="lost" {} }
     }
 }

@@ -1,7 +1,7 @@
 // The script of the editor. It checks the text while the user types, shows all that a publication would change, and publishes
 // only while the configuration still is what it has shown.
 /* global call, explain, once, parameters, refuse, senders, say -- defined by console.js */
-const { differences, drawField, element, fetchText, fill, listed, nameOf, openEditor, phrases, show, visible, words } =
+const { differences, drawField, element, fetchText, fill, listed, nameOf, openEditor, show, visible, words } =
   await import(document.querySelector("#texts").src);
 
 const TYPING_MS = 400, CHARS_PER_MS = 2_000, MAX_TEXT_BYTES = 8 << 20, MAX_VALUE_CHARS = 200;
@@ -26,8 +26,8 @@ async function checkSyntax(content, { type, dataId }) {
     const fields = new URLSearchParams({ dataId: dataId.value, type: type.value, content });
     const { language, mistake } = JSON.parse(await call("POST v1/cs/syntax", fields));
     if (!mistake) return { language, warning: "" };
-    const { line, column, message } = mistake;
-    return { language, line, warning: fill(words.broken, language.toUpperCase(), line, column, phrases[message] ?? message) };
+    const { line, column } = mistake, [message] = await explain([mistake.message]);
+    return { language, line, warning: fill(words.broken, language.toUpperCase(), line, column, message) };
   } catch {
     return { warning: words.notChecked };
   }

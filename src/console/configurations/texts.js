@@ -4,8 +4,8 @@
 const JOB_MS = 5_000, MAX_NAMES = 10, DOWNLOAD_MS = 60_000;
 const SPLIT_COOKIE = "nacre-side-by-side", YEAR_S = 31_536_000;
 
-const links = document.querySelector("#texts").dataset;
-export const words = JSON.parse(links.words), phrases = JSON.parse(links.phrases);
+const links = document.querySelector("#texts").dataset, phrases = JSON.parse(links.phrases);
+export const words = JSON.parse(links.words);
 const link = (name) => new URL(links[name], location.href).href;
 
 /** Replaces each `{}` by the next value, and each `{row|rows}` by the form that fits the value before it. */

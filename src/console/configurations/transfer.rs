@@ -17,7 +17,7 @@ const DELETE: &str = "DELETE v1/cs/configs";
 /// Draws the dialogs of the list. Those that change this namespace are left out unless `may_write` is true.
 pub(super) fn list_dialogs(view: &View, may_write: bool) -> Markup {
     let (words, own) = (view.words, words::of(view));
-    let ticked = html! { p.long data-ticked {} (hidden([("ids", "")])) };
+    let ticked = html! { p.long data-ticked {} input name="ids" hidden; };
     let deletion =
         html! { (ticked) (hidden([("delType", "ids")])) p { (own.all_variants_go) " " (own.delete_effect) } };
     html! {

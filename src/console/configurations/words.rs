@@ -3,7 +3,6 @@
 use crate::console::form::field_values;
 use crate::console::view::View;
 use crate::console::words::words;
-use crate::wire::syntax::messages;
 use crate::wire::values::{OPEN_TO_ALL, WAS_PLAIN};
 
 words! {
@@ -353,7 +352,7 @@ const SCRIPT: &[[&str; 3]] = &[
     ],
 ];
 
-/// The texts of CodeMirror and of the syntax check in English, which are also their names, and in Chinese.
+/// The texts of CodeMirror in English, which are also their names, and in Chinese.
 const PHRASES: &[(&str, &str)] = &[
     ("Find", "查找"),
     ("Replace", "替换为"),
@@ -373,30 +372,6 @@ const PHRASES: &[(&str, &str)] = &[
     ("replaced $ matches", "已替换 $ 处"),
     ("replaced match on line $", "已替换第 $ 行的匹配"),
     ("Control character", "控制字符"),
-    (messages::DEEP_YAML, "内容嵌套超过 50 层。"),
-    (messages::DEEP, "内容嵌套超过 200 层。"),
-    (messages::DEEP_TOML, "内容嵌套超过 80 层。"),
-    (messages::LONG_TOML, "内容中的词、符号和空白超过 2,000,000 个。"),
-    (messages::UNFOLDS, "别名展开后超过 2,000,000 个值。"),
-    (messages::UNEXPECTED, "此处的内容不符合语法。"),
-    (messages::CONFLICT, "这是合并冲突的标记。"),
-    (messages::CUT_OFF, "内容不完整。"),
-    (messages::UNCLOSED, "从此处开始的内容没有闭合。"),
-    (messages::REPEATED_KEY, "键重复。"),
-    (messages::ESCAPE, "无效的转义。反斜杠本身需要写两次。"),
-    (messages::CONTROL, "不允许使用控制字符。"),
-    (messages::TAB, "此处不能使用制表符，请改用空格。"),
-    (messages::INDENTATION, "缩进不正确。"),
-    (messages::NO_COLON, "键后面缺少冒号和空格。"),
-    (messages::COLON, "此处不能有冒号。请检查缩进，或给值加上引号。"),
-    (messages::RESERVED, "以此字符开头的值需要加引号。"),
-    (messages::TAG, "标签未知或不适用。以 ! 开头的值需要加引号。"),
-    (messages::ALIAS, "别名没有对应的锚点。以 * 开头的值需要加引号。"),
-    (messages::MERGE, "不加引号的 << 只能用作键，且其值只能是映射。"),
-    (messages::KEY_NOT_TEXT, "Spring Boot 要求给此键加上引号。"),
-    (messages::END_TAG, "结束标签与未闭合的元素不匹配。"),
-    (messages::REPEATED_ATTRIBUTE, "属性重复。"),
-    (messages::REFERENCE, "& 后面不是已知的引用。该字符本身需要写成 &amp;。"),
 ];
 
 fn is_chinese(view: &View) -> bool {
@@ -421,7 +396,7 @@ pub(super) fn of_field<'n>(view: &View, name: &'n str) -> &'n str {
     found.map_or(name, |[_, english, chinese]| if is_chinese(view) { chinese } else { english })
 }
 
-/// Returns the translations for CodeMirror and the syntax check as a JSON object.
+/// Returns the translations for CodeMirror as a JSON object.
 pub(super) fn of_codemirror(view: &View) -> String {
     field_values(PHRASES.iter().copied().filter(|_| is_chinese(view)))
 }
