@@ -214,7 +214,7 @@ pub(super) fn read(text: &str, strictness: Strictness) -> Result<Manifest> {
     }
 }
 
-/// Turns the comments that [`write`] has made of fields back into fields.
+/// Turns the comments that [`write()`] has made of fields back into fields.
 fn with_own_fields(text: &str) -> String {
     let mut all = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
