@@ -72,7 +72,7 @@ pub(crate) enum ConfigsCommand {
     ///
     /// As in the console, a version is the content that a change has published.
     History(NameFlags),
-    /// Show the plan, ask, and publish an earlier version of one configuration again
+    /// Show the plan, ask, and go back to a version of one configuration
     ///
     /// The type, the description and the tags only come back if they are unset now. A deleted configuration comes back
     /// with its gray releases.
@@ -87,7 +87,7 @@ pub(crate) enum ConfigsCommand {
         #[command(flatten)]
         wait: WaitFlags,
     },
-    /// List the clients that listen to one configuration, and whether they have its newest content
+    /// List the listeners of one configuration, and whether they are up to date
     Listeners(NameFlags),
     /// Check the names and the syntax of a source, without a server
     #[command(
