@@ -156,7 +156,7 @@ function parameters(form) {
     if (!field.name || field.disabled || !field.matches("input, select, textarea") || (field.type === "checkbox" && !field.checked)) continue;
     if (field.dataset.byKey) continue;
     if ("changed" in form.dataset && field.type !== "hidden" && !isChanged(field)) continue;
-    const value = "lines" in field.dataset ? object(field.value) : field.value;
+    const value = "lines" in field.dataset ? object(field.value) : field.value || (field.dataset.random ?? "");
     const [name, member] = field.name.split(".");
     if (member) (objects[name] ??= {})[member] = value; else all.append(name, value);
   }
@@ -240,7 +240,7 @@ async function once(form, work) {
   setTimeout(() => document.body.classList.remove("settling"), DOUBLE_CLICK_MS);
   try { await work(); } catch (fault) {
     refuse(form, fault);
-    form.querySelector("[role=alert]")?.scrollIntoView({ block: "nearest" }); // The dialog may be longer than the window.
+    form.querySelector("[role=alert]")?.scrollIntoView({ block: "center" }); // The dialog may be longer than the window.
   }
   form.classList.remove("sending");
   sending.delete(form);
@@ -337,8 +337,10 @@ async function send(form) {
   try {
     for (const [api, values] of [[form.dataset.api, fields], ...keyChanges(form, fields)]) await call(api, values);
   } catch (fault) {
-    // The API sometimes answers only `false`. The form then contains the message.
-    throw fault.reason === "false" ? { message: form.querySelector("[data-taken]")?.dataset.taken ?? fault.message } : fault;
+    // The API answers only `false` for an id that is taken. Only this form can have taken its random one.
+    const id = form.querySelector("[data-taken]");
+    if (fault.reason !== "false" || !id) throw fault;
+    if (id.value) throw { message: id.dataset.taken };
   }
   if (form.querySelector("[type=password]")) form.reset(); // Passwords must not stay in the page.
   form.closest("dialog")?.close();
@@ -427,6 +429,9 @@ const switches = {
 /** The button of a row that was pressed last, and its values then. One dialog may open another one for the same row. */
 let rowButton, row = {};
 
+/** Returns a random UUID. Browsers offer `crypto.randomUUID` only for https and for localhost. */
+const randomId = () => "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replace(/x/g, () => (crypto.getRandomValues(new Uint8Array(1))[0] % 16).toString(16));
+
 function fillFromRow(place, values) {
   for (const field of place.querySelectorAll("input, output, textarea")) {
     if (field.name in values) field.defaultValue = values[field.name];
@@ -441,6 +446,7 @@ function open(dialog, button) {
     row = JSON.parse(button.dataset.fills);
   }
   if (dialog.querySelector("output")) fillFromRow(dialog, row); // Only a dialog that belongs to a row has such an element.
+  for (const { dataset } of dialog.querySelectorAll("[data-random]")) dataset.random = randomId();
   const error = dialog.querySelector("[role=alert]");
   if (error) error.hidden = true;
   dialog.showModal();

@@ -3,11 +3,12 @@
 //!
 //! Attributes tell the script how to send a form. `data-api` contains the method and the path of the call. A field
 //! whose name has a dot, such as `healthChecker.type`, becomes a member of a JSON object. The lines `name=value` of a
-//! text area with `data-lines` become a JSON object too. With `data-changed`, the script sends only the fields that the
-//! user has changed, so that two people who edit the same instance do not undo each other's changes.
-//! For the same reason, only the changed and removed keys of a text area with `data-by-key` are sent, to the path in
-//! this attribute. Before a dialog replaces or deletes something, the script fetches the page again, and asks once more
-//! if a field or a warning (`output.note`) has another stored value by now.
+//! text area with `data-lines` become a JSON object too. An empty field with `data-random` is sent as a UUID that stays
+//! the same while its dialog is open. With `data-changed`, the script sends only the fields that the user has changed,
+//! so that two people who edit the same instance do not undo each other's changes. For the same reason, only the
+//! changed and removed keys of a text area with `data-by-key` are sent, to the path in this attribute. Before a dialog
+//! replaces or deletes something, the script fetches the page again, and asks once more if a field or a warning
+//! (`output.note`) has another stored value by now.
 
 use maud::{Markup, html};
 

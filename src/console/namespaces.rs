@@ -142,8 +142,9 @@ fn dialogs(view: &View) -> Markup {
     let description =
         || field(words.description, html! { input name="namespaceDesc" maxlength="256" autocomplete="off"; }, "");
     let title = |text: &str| html! { (text) " " output name="namespace" {} };
+    // The script chooses the random id, so that a request which the browser repeats creates no second namespace.
     let id = html! {
-        input name="customNamespaceId" maxlength="128" pattern="[A-Za-z0-9_\\-]+" autocomplete="off" spellcheck="false"
+        input name="customNamespaceId" data-random maxlength="128" pattern="[A-Za-z0-9_\\-]+" autocomplete="off" spellcheck="false"
             title=(words.id_rule) data-asks=(IS_TAKEN) data-taken=(words.id_taken);
     };
     let new = html! { (name("namespaceName")) (field(words.id, id, words.id_hint)) (description()) };

@@ -259,3 +259,15 @@ test("after a lost answer, a plan finds out whether it was applied, and a form s
   await button(tab, "Delete").click();
   await tab.getByText("A change may have been made all the same").waitFor();
 });
+
+test("a request that the browser repeats creates one namespace, and the next dialog another one", async (t) => {
+  const tab = await console.open(t, "namespaces");
+  await tab.route("**/v1/console/namespaces", async (route) => { await route.fetch(); await route.continue(); });
+  for (const count of [1, 2]) {
+    await button(tab, "New namespace").click();
+    await tab.getByRole("dialog").getByLabel("Name").fill("repeated");
+    await button(tab, "Create").click();
+    await tab.getByRole("dialog").waitFor({ state: "hidden" });
+    await becomes(() => tab.getByRole("link", { name: "repeated" }).count(), count);
+  }
+});
