@@ -181,14 +181,10 @@ impl Content {
         self.variant().is_none() || self.detail(detail::VARIANT).is_some()
     }
 
-    /// Returns this content as a text for all clients.
-    pub(crate) fn without_rule(&self) -> Self {
-        Self { details: self.details.iter().filter(|(name, _)| !detail::RULE.contains(name)).collect(), ..*self }
-    }
-
     /// Returns what this variant makes of the `current` text when it is promoted. What it leaves unset stays.
     pub(crate) fn promoted(&self, current: Option<&Self>) -> Self {
-        let own = self.without_rule();
+        let own =
+            Self { details: self.details.iter().filter(|(name, _)| !detail::RULE.contains(name)).collect(), ..*self };
         let Some(current) = current else { return own };
         let kept = current.details.iter().filter(|(name, _)| !detail::OF_TEXT.contains(name));
         let kind = if own.kind == Kind::Text { current.kind } else { own.kind };
