@@ -62,7 +62,7 @@ pub(super) fn at_provider(
             section.card {
                 (brand(TO_CONSOLE))
                 p.note.bad { (view.words.login_failed) }
-                p { (messages::explain(&view, error.message())) }
+                p lang="en" { (error.message()) }
                 a.button.main href=(TO_CONSOLE) { (view.words.back_to_login) }
             }
         };
