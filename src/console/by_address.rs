@@ -16,13 +16,12 @@ use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
 use crate::auth::access::{READ, WRITE};
-use crate::model::address::{ip_of, is_same};
+use crate::model::address::{ip_in, is_same};
 use crate::wire::inventory::Maintenance;
 
 /// Returns true if `text` is an IP address, with or without a port.
 pub(super) fn is_address(text: &str) -> bool {
-    let host = text.rsplit_once(':').map_or(text, |(host, _)| host);
-    ip_of(text).or_else(|| ip_of(host)).is_some()
+    ip_in(text).is_some()
 }
 
 pub(super) fn draw(view: &View, address: &str) -> Content {

@@ -2,7 +2,6 @@
 //! everything that each of its clients uses.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use maud::{Markup, html};
@@ -20,6 +19,7 @@ use crate::api::survey::clients::{Connection, Visible};
 use crate::api::survey::machines::{Host, Machines, Used, User};
 use crate::auth::Area;
 use crate::auth::access::READ_ALL;
+use crate::model::address::ip_in;
 use crate::model::pattern::Part;
 use crate::model::{DEFAULT_GROUP, ServiceKey, is_app_name};
 
@@ -42,9 +42,7 @@ pub(super) fn question(view: &View) -> Question {
 
 /// Returns the machine of an address, which may have a port as that of a connection has.
 fn host_in(address: &str) -> Host {
-    address
-        .parse()
-        .map_or_else(|_| Host::parse(address), |with_port: SocketAddr| Host::Ip(with_port.ip().to_canonical()))
+    ip_in(address).map_or_else(|| Host::parse(address), Host::Ip)
 }
 
 fn filter(view: &View) -> String {

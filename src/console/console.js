@@ -185,17 +185,18 @@ function keyChanges(form, fields) {
   });
 }
 
-/** Returns messages of the node in the words and the language of the console. */
+/** Returns messages of the node in the words and the language of the console. That needs a login and a node that answers. */
 async function explain(messages) {
+  const untranslated = () => messages.map((message) => notices.untranslated.replace("{}", () => message));
+  if (!root.dataset.started) return untranslated(); // This is the login page.
   const body = new URLSearchParams({ content: JSON.stringify(messages) });
-  const asked = fetch("messages", { method: "POST", headers: ours, body }).then((answer) => answer.json());
-  return asked.catch(() => messages.map((message) => notices.untranslated.replace("{}", () => message)));
+  return fetch("messages", { method: "POST", headers: ours, body }).then((answer) => answer.json()).catch(untranslated);
 }
 
 /** Returns the fault of a refused call: the `message` for people, and the `reason` in the words of the API. */
 async function faultOf({ status, statusText, headers }, text) {
   const reason = (text.startsWith("{") && JSON.parse(text).message) || text.replace(/^caused: |;$/g, "") || statusText;
-  const [message] = root.dataset.started ? await explain([reason]) : [notices.untranslated.replace("{}", () => reason)];
+  const [message] = await explain([reason]);
   return { message, reason, status, wait: headers.get("Retry-After"), isOutdated: /^(nothing was applied, because|Cas publish fail)/.test(reason) };
 }
 
@@ -310,8 +311,11 @@ function toggle(form, button) {
   open(dialog);
 }
 
-/** Returns what the page has given a field or a warning. Other outputs only inform, and may change all the time. */
-const storedValue = (field) => field?.matches("output:not(.note)") || (field?.defaultValue ?? field?.querySelector("[selected]")?.value);
+/** Returns the value that the node has drawn for a field or a warning, whatever the user has typed since. */
+function storedValue(field) {
+  if (!field || field.matches("output:not(.note)")) return undefined; // Such an output only informs, and may change all the time.
+  return field.defaultValue ?? field.querySelector("[selected]")?.value;
+}
 
 /** Throws if the stored values in a dialog have changed since it was drawn. It gets the new ones, except where the user has typed. */
 async function verify(form) {

@@ -37,7 +37,7 @@ pub(super) fn explain(view: &View, message: &str) -> String {
     let table: Table<'_> = if view.words.code == "zh" { &CHINESE } else { &ENGLISH };
     let Some(target) = target_of(table, message) else { return fill(view.words.untranslated, &[&message]) };
     let mut text = translate(table, message);
-    // A text that begins with a place may begin with a name, whose case matters.
+    // A sentence gets a capital letter, unless it begins with `{}`. That may stand for a name, whose case matters.
     if !target.starts_with('{')
         && let Some(first) = text.get_mut(..1)
     {

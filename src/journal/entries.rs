@@ -389,8 +389,8 @@ impl Database {
 
     /// Like [`newest`](Self::newest), for the entries about instances at `typed`.
     fn at_address(&self, search: &mut Search<'_>, typed: &str, from_ms: i64, start: Position) -> Result<Vec<i64>> {
-        // SQLite passes over most entries by a part that all spellings have. Those of IPv6 only share the bracket.
-        let host = address::ip_of(typed).or_else(|| address::ip_of(typed.rsplit_once(':')?.0));
+        // SQLite first drops the entries that lack a text which every spelling of the address has. For IPv6, that is `[`.
+        let host = address::ip_in(typed);
         let part = host.map(|ip| if ip.is_ipv4() { ip.to_string() } else { "[".into() }).unwrap_or_default();
         let mut statement = self.connection()?.prepare_cached(
             "SELECT * FROM (SELECT id, subject, instance FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 \

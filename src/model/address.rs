@@ -63,7 +63,12 @@ pub(crate) fn canonical(host: &str) -> Cow<'_, str> {
     ip_of(host).map_or_else(|| host.to_ascii_lowercase(), |ip| ip.to_string()).into()
 }
 
-/// Whether `typed` names a host and a port, either as `ip` or as `ip:port`, in any spelling.
+/// Returns the IP address in what a user has typed, which is `ip` or `ip:port`.
+pub(crate) fn ip_in(typed: &str) -> Option<IpAddr> {
+    ip_of(typed).or_else(|| ip_of(typed.rsplit_once(':')?.0))
+}
+
+/// Whether `typed`, which is `ip` or `ip:port` in any spelling, stands for the instance at `host` and `port`.
 pub(crate) fn names(typed: &str, host: &str, port: i32) -> bool {
     let is_with_port = |(its_host, its_port): (&str, &str)| its_port.parse() == Ok(port) && is_same(its_host, host);
     is_same(typed, host) || typed.rsplit_once(':').is_some_and(is_with_port)

@@ -213,6 +213,15 @@ pub(crate) struct Listener {
     pub(crate) is_current: bool,
 }
 
+impl Audience {
+    /// Returns a sentence for each reason why the list of listeners may be incomplete.
+    pub(crate) fn gaps(&self) -> Vec<String> {
+        let silent =
+            self.missing_members.iter().map(|member| format!("the member {member} doesn't name its listeners"));
+        self.awaited.iter().cloned().chain(silent).collect()
+    }
+}
+
 impl Request {
     pub(crate) fn new(source: Origin, choice: Choice, options: Options) -> Self {
         Self { source, choice, options, unknown: serde_json::Map::new() }

@@ -17,8 +17,8 @@ use crate::wire::change_set::Plan;
 pub(crate) enum Target {
     /// The text that the entry of the history with this number has, as Nacos counts.
     Entry(u64),
-    /// The [version](versions) with this number. One that the deletion of its key has ended returns together with all
-    /// that the deletion has removed, unless something has been published since.
+    /// The [version](versions) with this number. If the last change of the key was a deletion that removed this text, the
+    /// rollback brings back all texts of that deletion: the current one and the variants.
     Version(u64),
 }
 
@@ -75,7 +75,8 @@ pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, target: Targe
     let contents = contents(app, &by.admitted, &key, target)?;
     let Some((first, others)) = contents.split_first() else { return Ok(()) };
     publish_again(app, by, &key, first, condition).await?;
-    // A command publishes one text of a key. The variants of a deleted key follow, but replace none that is new.
+    // One command can only publish one text of a key, so the variants follow in commands of their own. The first command has
+    // outdated the guard, and `Skip` spares a variant that somebody has published since.
     let unguarded = Publisher { seen: None, ..by.clone() };
     for variant in others {
         publish_again(app, &unguarded, &key, variant, Condition::Skip).await?;

@@ -104,7 +104,8 @@ pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, con
         let text = content.text;
         let seen = if condition == Condition::Overwrite { Condition::Md5(text.md5.hex()) } else { condition.clone() };
         publish::commit(app, &by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
-        // That has changed the version. The guard moves on to the new one, unless somebody else has changed a text too.
+        // This publication has outdated the caller's guard. The promotion gets the key's new version instead, but only if
+        // nobody else has changed the variant's text or the current one meanwhile. Otherwise it is refused.
         let version = table.version(&key);
         let has_text = table.text(&key, Some(name)).is_some_and(|variant| variant.content.text == text);
         if by.seen.is_some() && has_text && table.current(&key) == current {

@@ -52,7 +52,8 @@ fn paired(
     present: impl Iterator<Item = Content>,
     rollbacks: &[u64],
 ) -> Vec<Version> {
-    // A deletion and a promotion end variants last. But they are about the current text, so its entry goes first.
+    // A deletion or a promotion writes several entries, and those of variants are the newest. People look for the change of
+    // the current text, so that one is listed first.
     for command in history.chunk_by_mut(|(_, one), (_, next)| one.by == next.by) {
         command.sort_by_key(|(_, one)| one.content.variant().is_some());
     }

@@ -15,10 +15,7 @@ pub(super) fn run(flags: &ConfigsFlags, name: &NameFlags) -> Result<Verdict> {
     let key = [&*asked.namespace_id, &asked.group_name, &asked.name].join("/");
     let mut audience: Audience = remote.read(remote.client.post_json("/v1/cs/audience", json::to_vec(&[key])))?;
     audience.listeners.sort_by(|one, other| (one.is_current, one).cmp(&(other.is_current, other)));
-    audience.awaited.iter().for_each(|sentence| terminal::remark(sentence));
-    for member in &audience.missing_members {
-        terminal::remark(&format!("the member {member} doesn't name its listeners"));
-    }
+    audience.gaps().iter().for_each(|sentence| terminal::remark(sentence));
     if audience.listeners.is_empty() {
         let found: Option<serde_json::Value> =
             remote.get("/v1/cs/configs", &name::params(&asked, &[("show", "all")]))?;

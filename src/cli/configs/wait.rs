@@ -62,8 +62,8 @@ fn counts(listeners: impl Iterator<Item = Listener>) -> BTreeMap<Place, usize> {
 }
 
 fn judge(expected: &BTreeMap<Place, usize>, audience: Audience) -> (usize, Vec<String>) {
-    let Audience { listeners, awaited, missing_members } = audience;
-    let (current, outdated): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|one| one.is_current);
+    let gaps = audience.gaps();
+    let (current, outdated): (Vec<_>, Vec<_>) = audience.listeners.into_iter().partition(|one| one.is_current);
     let (count, current, outdated) = (current.len(), counts(current.into_iter()), counts(outdated.into_iter()));
     let is_gone =
         |(place, before): &(&Place, &usize)| !outdated.contains_key(*place) && current.get(*place) < Some(before);
@@ -77,7 +77,6 @@ fn judge(expected: &BTreeMap<Place, usize>, audience: Audience) -> (usize, Vec<S
             .filter(is_gone)
             .map(|(place, _)| format!("{} has stopped listening to {}", name(place), place.0)),
     );
-    behind.extend(awaited);
-    behind.extend(missing_members.iter().map(|member| format!("the member {member} doesn't name its listeners")));
+    behind.extend(gaps);
     (count, behind)
 }

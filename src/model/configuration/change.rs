@@ -58,8 +58,8 @@ pub enum ConfigurationChange {
     },
     /// Publishes texts with references. It fails unless the values of their namespaces still have this version.
     Checked(u64, Box<ConfigurationChange>),
-    /// Makes a change only if the keys that it names still have this version, which somebody has been shown. The leader
-    /// checks that, so the Raft log only gets the inner change.
+    /// Makes the inner change only if its keys still have this `Configurations::version`, which its author was shown. In a
+    /// cluster, the leader checks that and appends only the inner change to the Raft log.
     Guarded(u64, Box<ConfigurationChange>),
 }
 
