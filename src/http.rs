@@ -25,6 +25,7 @@ pub(crate) mod body;
 pub(crate) mod call;
 mod callers;
 mod change;
+mod charset;
 pub(crate) mod console;
 pub(crate) mod core;
 mod cors;

@@ -10,7 +10,6 @@ use std::error::Error as StdError;
 use std::io::Read as _;
 use std::time::{Duration, SystemTime};
 
-use reqwest::blocking::Response;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
 
@@ -24,8 +23,6 @@ pub(crate) use refusal::Obstacle;
 
 /// A receiver has this long for its whole answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The statuses with which a proxy says that it has not passed a request on.
-const PROXY_REFUSALS: [u16; 6] = [403, 405, 407, 502, 503, 504];
 /// No more bytes than this are read of an answer.
 const MAX_ANSWER_BYTES: u64 = 64 << 10;
 /// At most this many characters of a refusal are shown.
@@ -62,25 +59,13 @@ pub(crate) fn send(settings: &NotifySettings, notification: &Notification) -> Re
         Failure { reason: shown(&cause.to_string(), settings), obstacle: Obstacle::Receiver }
     };
     let message = message::of(settings, notification, wall_now_ms());
-    let clients =
-        outbound::http::to(&settings.url, |name| std::env::var(name).ok()).map_err(|error| failed(&*error))?;
-    let mut attempts = clients.iter().map(|client| {
-        let mut request =
-            client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");
-        for (name, value) in &message.headers {
-            request = request.header(*name, value);
-        }
-        request.body(message.body.clone()).send()
-    });
-    let Some(mut answer) = attempts.next() else { return Err(failed(&std::io::Error::other("there is no way to it"))) };
-    let has_arrived = |answer: &reqwest::Result<Response>| {
-        answer.as_ref().is_ok_and(|answer| !PROXY_REFUSALS.contains(&answer.status().as_u16()))
-    };
-    if !has_arrived(&answer) {
-        // If all ways fail, the first one is reported, because it is the likeliest.
-        answer = attempts.find(has_arrived).unwrap_or(answer);
+    let client = outbound::http::to(&settings.url).map_err(|error| failed(&*error))?;
+    let mut request =
+        client.post(&message.url).timeout(TIMEOUT).header(CONTENT_TYPE, "application/json; charset=utf-8");
+    for (name, value) in &message.headers {
+        request = request.header(*name, value);
     }
-    let mut answer = answer.map_err(|error| failed(&error.without_url()))?;
+    let mut answer = request.body(message.body.clone()).send().map_err(|error| failed(&error.without_url()))?;
     let mut body = Vec::new();
     // The status has come, so an answer that breaks off or never ends is judged by its beginning.
     let is_cut = answer.by_ref().take(MAX_ANSWER_BYTES).read_to_end(&mut body).is_err();

@@ -1,7 +1,6 @@
 //! Reads the parameters of a request from its query and from a form in its body (`spec/instance-api.md` 1.1 and 1.2).
 //! Names and values that need no decoding are not copied from the request.
 
-mod charset;
 mod form;
 #[cfg(test)]
 mod tests;
@@ -13,7 +12,6 @@ use hyper::header::HeaderValue;
 
 use crate::error::{Error, Result};
 use crate::wire::bounds::VALUE_BYTES;
-use charset::Charset;
 use form::Source;
 pub(super) use form::uploaded_file;
 
@@ -36,8 +34,10 @@ type Pair<'a> = (Cow<'a, str>, Cow<'a, str>);
 #[derive(Debug, Default)]
 pub struct Params<'a> {
     pub(crate) pairs: Vec<Pair<'a>>,
-    /// The index of a parameter that had bytes which are no text in its charset.
-    pub(crate) garbled: Option<usize>,
+    /// The index of a parameter that had bytes which are not UTF-8.
+    pub(super) garbled: Option<usize>,
+    /// The index of a parameter that is not ASCII, and for which the request declares another charset than UTF-8.
+    pub(super) mislabelled: Option<usize>,
 }
 
 /// The format in which a request body contains parameters.
@@ -72,10 +72,21 @@ fn media_type(content_type: &HeaderValue) -> &[u8] {
     content_type.as_bytes().split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii()
 }
 
+/// Returns the charset that a content type names after `;charset=`.
+fn label_in(content_type: Option<&HeaderValue>) -> Option<&str> {
+    let mut parameters = content_type?.to_str().ok()?.split(';').filter_map(|parameter| parameter.split_once('='));
+    let (_, label) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"))?;
+    Some(label.trim().trim_matches(['"', '\'']))
+}
+
+fn is_other_charset(label: &str) -> bool {
+    !["utf-8", "utf8", "utf_8", ""].iter().any(|name| label.eq_ignore_ascii_case(name))
+}
+
 impl<'a> Params<'a> {
     /// Reads the parameters in the query of a URL.
     pub(crate) fn of_query(query: Option<&'a str>) -> Self {
-        Self::read(|| "", &Method::GET, query, None, &[]).unwrap_or_default()
+        Self::read(&Method::GET, query, None, &[]).unwrap_or_default()
     }
 
     /// Reads all parameters of a request. The `body` is only read if `BodyParams::of` says that it contains
@@ -83,67 +94,42 @@ impl<'a> Params<'a> {
     ///
     /// As in Nacos, a parameter is dropped if its name or value contains an invalid percent escape such as `%zz`.
     ///
-    /// A query or a form is read in the charset that the content type or the parameter `encoding` names, unless it looks
-    /// like UTF-8. Bytes that are invalid in its charset become U+FFFD.
+    /// All parameters are read as UTF-8, and other bytes become U+FFFD. The module `charset` decides where that is refused.
     ///
     /// The Go client doesn't encode the characters `%`, `&` and `+` in forms. The server can't recognize such a form.
     /// So these values are decoded like all others, which damages them.
     ///
-    /// `agent` returns the header `User-Agent`.
-    ///
     /// # Errors
     /// Returns [`Error::Input`] when a multipart body is malformed.
-    pub fn read<'h>(
-        agent: impl FnOnce() -> &'h str,
+    pub fn read(
         method: &Method,
         query: Option<&'a str>,
         content_type: Option<&HeaderValue>,
         body: &'a [u8],
     ) -> Result<Self> {
-        let query = query.unwrap_or_default();
-        let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), garbled: None };
-        form::urlencoded(Source::query(query), &mut params);
-        let (in_query, garbled_in_query) = (params.pairs.len(), params.garbled);
+        let mut params = Self { pairs: Vec::with_capacity(USUAL_PARAMS), ..Self::default() };
+        form::urlencoded(Source::query(query.unwrap_or_default()), &mut params);
+        let in_query = params.pairs.len();
         let format = if body.is_empty() { BodyParams::None } else { BodyParams::of(method, content_type) };
-        params.add_body(format, content_type, body, Charset::Utf8)?;
+        match format {
+            BodyParams::None => {}
+            BodyParams::Form => form::urlencoded(Source::form(body), &mut params),
+            BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
+        }
         if params.pairs.iter().all(|(_, value)| value.is_ascii()) {
             return Ok(params);
         }
-        // The Node.js client up to 2.6.1 labels its UTF-8 as GBK, so its label is ignored whenever the bytes are
-        // valid UTF-8.
-        let is_of_node_js = agent().starts_with("node-urllib/");
-        // The query and the body are each read in one charset, because a short value in GBK can pass for UTF-8.
-        let charset = |label: Charset, pairs: &[Pair<'_>], is_garbled: bool| {
-            let values = pairs.iter().map(|(_, value)| &**value);
-            if is_garbled || !is_of_node_js && label.is_likelier_than_utf8(values) { label } else { Charset::Utf8 }
-        };
-        let named = params.get("encoding").and_then(Charset::by_label).unwrap_or(Charset::Utf8);
-        let label = Charset::of_content_type(content_type).unwrap_or(named);
-        let (from_query, from_body) = params.pairs.split_at(in_query);
-        let of_query = charset(named, from_query, garbled_in_query.is_some());
-        let of_body = charset(label, from_body, params.garbled != garbled_in_query);
-        if of_query == Charset::Utf8 && of_body == Charset::Utf8 {
+        // The parameter `encoding` is about all others, and the content type only about the body.
+        let first_labelled = if params.get("encoding").is_some_and(is_other_charset) {
+            0
+        } else if format == BodyParams::Form && label_in(content_type).is_some_and(is_other_charset) {
+            in_query
+        } else {
             return Ok(params);
-        }
-        params = Self::default();
-        form::urlencoded(Source::form(query.as_bytes(), of_query), &mut params);
-        params.add_body(format, content_type, body, of_body).map(|()| params)
-    }
-
-    #[inline]
-    fn add_body(
-        &mut self,
-        format: BodyParams,
-        content_type: Option<&HeaderValue>,
-        body: &'a [u8],
-        charset: Charset,
-    ) -> Result<()> {
-        match format {
-            BodyParams::None => {}
-            BodyParams::Form => form::urlencoded(Source::form(body, charset), self),
-            BodyParams::Multipart => form::multipart(body, content_type, charset, self)?,
-        }
-        Ok(())
+        };
+        let mut labelled = params.pairs.iter().enumerate().skip(first_labelled);
+        params.mislabelled = labelled.find(|(_, (_, value))| !value.is_ascii()).map(|(index, _)| index);
+        Ok(params)
     }
 
     #[inline]
@@ -154,13 +140,8 @@ impl<'a> Params<'a> {
         self.pairs.push((name, value));
     }
 
-    /// Fails if a value has lost bytes when it was decoded.
-    pub(super) fn check_encoding(&self) -> Result<()> {
-        let Some((name, _)) = self.garbled.and_then(|index| self.pairs.get(index)) else { return Ok(()) };
-        Err(Error::Input(format!(
-            "{name:.64} has bytes that are no text in its encoding, as in a file with GBK or UTF-16; convert it to UTF-8, \
-             or name the charset in the header Content-Type"
-        )))
+    pub(super) fn name_at(&self, index: Option<usize>) -> Option<&str> {
+        self.pairs.get(index?).map(|(name, _)| &**name)
     }
 
     /// Returns the value of a parameter, or `None` when the parameter is missing. Blanks at the ends of the value are

@@ -25,7 +25,7 @@ use hyper::{Method, Request, Response};
 use super::answered::Answered;
 use super::auth::peer;
 use super::body;
-use super::call::{Call, Step, agent_text};
+use super::call::{Call, Step};
 use super::hold::Holds;
 use super::long_line::LongQuery;
 use super::params::{Params, UNCOUNTED_BYTES};
@@ -39,7 +39,7 @@ use crate::api::admit::{Admitted, FORBIDDEN};
 use crate::api::answered::Counter;
 use crate::api::current::Standing;
 use crate::api::{self, App, forwarding};
-use crate::auth::access::{Access, PEER};
+use crate::auth::access::PEER;
 use crate::error::{Error, Refusal, Result};
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
@@ -264,7 +264,7 @@ impl Router {
         let Parts { method, headers, uri, .. } = head;
         let query = uri.query().or_else(|| head.extensions.get().map(|LongQuery(query)| &**query));
         let content_type = if body.is_empty() { None } else { headers.get(CONTENT_TYPE) };
-        let params = Params::read(|| agent_text(headers), method, query, content_type, body)?;
+        let params = Params::read(method, query, content_type, body)?;
         if query.map_or(0, str::len) + body.len() > UNCOUNTED_BYTES {
             conn.keep_body(params.decoded_bytes());
         }
@@ -297,6 +297,9 @@ impl Router {
         }
         if let Some(reply) = availability::send_away(&call) {
             return Ok(Step::Answer(reply));
+        }
+        if call.params.garbled.is_some() || call.params.mislabelled.is_some() {
+            super::charset::check(&call)?;
         }
         if route.method != Method::GET && !route.has_only_beats() {
             super::aim::check(&call)?;
@@ -375,14 +378,9 @@ impl Router {
 /// Calls the handler of a request that may change agreed data. Handlers look up what they change, and a member that is not
 /// current may not have it yet.
 fn change_agreed(call: &Call<'_>) -> Result<Step> {
-    let Call { route, params, .. } = call;
-    // Polls and logins store nothing, and what an earlier release has stored garbled must stay removable.
-    if !route.is_long_poll && route.access != Access::Open && route.method != Method::DELETE {
-        params.check_encoding()?;
-    }
     let standing = call.admitted()?.standing();
     match call.handle() {
-        step if standing == Standing::Current || route.is_always_answered => step,
+        step if standing == Standing::Current || call.route.is_always_answered => step,
         Ok(Step::Answer(reply)) => availability::deny_nothing(standing, Ok(reply)).map(Step::Answer),
         Err(error) => availability::deny_nothing(standing, Err(error)).map(Step::Answer),
         step => step,

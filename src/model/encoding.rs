@@ -1,44 +1,57 @@
 //! Reads text in the encodings in which editors and Windows save it.
 //!
-//! Notepad puts a byte order mark in front of UTF-8, and the `>` of PowerShell writes UTF-16. Every file that a person
-//! may have saved goes through this module, so its readers only see UTF-8 without a mark. Other encodings, such as GBK,
-//! can't be told from each other. Their bytes pass unchanged, and each reader decides where they matter.
+//! Notepad puts a byte order mark in front of UTF-8, and the `>` of PowerShell writes UTF-16 with such a mark. Every file
+//! that a person may have saved goes through this module, and only the mark decides. Other encodings, such as GBK, can't be
+//! told from each other. Their bytes pass unchanged, and each reader decides where they matter.
 
-use std::io::{self, Cursor, ErrorKind, Read};
+use std::borrow::Cow;
+use std::io::{self, ErrorKind, Read};
 
-use encoding_rs::{UTF_16BE, UTF_16LE};
+use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// Returns a reader of the same text in UTF-8, without a byte order mark.
-pub(crate) fn reader<R: Read>(mut saved: R) -> io::Result<impl Read + use<R>> {
-    let mut start = Vec::new();
-    saved.by_ref().take(4).read_to_end(&mut start)?;
-    // No text contains a zero byte, so one at the start gives UTF-16 away even without a mark.
-    let unmarked = match start.as_slice() {
-        [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] | [1..=0x7f, 0, 0, 0] | [0, 0, 0, 1..=0x7f] => {
-            return Err(io::Error::new(ErrorKind::InvalidData, "it is UTF-32; save it as UTF-8"));
-        }
-        [1..=0x7f, 0, ..] => Some(UTF_16LE),
-        [0, 1..=0x7f, ..] => Some(UTF_16BE),
-        _ => None,
-    };
-    let bytes = Cursor::new(start).chain(saved);
-    Ok(DecodeReaderBytesBuilder::new().encoding(unmarked).utf8_passthru(true).strip_bom(true).build(bytes))
+pub(crate) fn reader<R: Read>(saved: R) -> impl Read + use<R> {
+    DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(saved)
+}
+
+/// Converts UTF-16. All other bytes stay as they are, also the mark of UTF-8, which may belong to a configuration.
+pub(crate) fn to_utf8(saved: &[u8]) -> Cow<'_, [u8]> {
+    match Encoding::for_bom(saved) {
+        Some((marked, _)) if marked != UTF_8 => marked.decode(saved).0.into_owned().into_bytes().into(),
+        _ => saved.into(),
+    }
 }
 
 /// Reads a whole text of at most `max_bytes`, as [`reader`] does.
 pub(crate) fn read(saved: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    reader(saved)?.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes)?;
+    reader(saved).take(max_bytes.saturating_add(1)).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
         return Err(io::Error::new(ErrorKind::FileTooLarge, format!("it is larger than {max_bytes} bytes")));
     }
+    refuse_zeros(&bytes)?;
     Ok(bytes)
 }
 
 /// Like [`read`], for a text in which every character matters.
 pub(crate) fn read_text(saved: impl Read, max_bytes: u64) -> io::Result<String> {
-    String::from_utf8(read(saved, max_bytes)?).map_err(|_| not_utf8())
+    text(&read(saved, max_bytes)?).map(str::to_owned)
+}
+
+/// Returns the text in some of the bytes of a [`reader`].
+pub(crate) fn text(bytes: &[u8]) -> io::Result<&str> {
+    refuse_zeros(bytes)?;
+    str::from_utf8(bytes).map_err(|_| io::Error::new(ErrorKind::InvalidData, "it is not UTF-8; save it as UTF-8"))
+}
+
+/// No text has a zero byte. With one after each letter, a file would pass for UTF-8, and none of its names would be known.
+fn refuse_zeros(bytes: &[u8]) -> io::Result<()> {
+    if memchr::memchr(0, bytes).is_some() {
+        let cause = "it has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; save it as UTF-8";
+        return Err(io::Error::new(ErrorKind::InvalidData, cause));
+    }
+    Ok(())
 }
 
 /// This many bytes at the beginning of a file show whether it is compressed.
@@ -62,9 +75,4 @@ pub(crate) fn compression(start: &[u8]) -> Option<&'static str> {
 /// Returns the error for a file that `program` has compressed.
 pub(crate) fn compressed(program: &str) -> io::Error {
     io::Error::new(ErrorKind::Unsupported, format!("it is compressed with {program}; unpack it first"))
-}
-
-/// Returns the error for a text in another encoding.
-pub(crate) fn not_utf8() -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, "it is not UTF-8; save it as UTF-8")
 }

@@ -318,7 +318,7 @@ impl Provider {
             )
         };
         let target = self.url(step, url)?;
-        let client = http::likeliest(&target, self.tls.clone()).map_err(|error| failed(&*error))?;
+        let client = http::with_tls(&target, self.tls.clone()).map_err(|error| failed(&error))?;
         let request = client.request(method, target).timeout(TIMEOUT).header(ACCEPT, "application/json");
         let mut answer = complete(request).send().map_err(|error| failed(&error))?;
         let mut body = Vec::new();

@@ -41,10 +41,8 @@ pub(super) fn read_file(path: &Path) -> Result<Option<Vec<u8>>> {
 /// [`Error::Setup`] when the line is blank or has an unknown encoding.
 pub fn read_password(input: impl Read) -> Result<String> {
     let mut line = Vec::new();
-    let read = encoding::reader(input)
-        .and_then(|text| BufReader::new(text.take(MAX_FILE_BYTES)).read_until(b'\n', &mut line))
-        .and_then(|_| String::from_utf8(line).map_err(|_| encoding::not_utf8()));
-    match read {
+    let read = BufReader::new(encoding::reader(input).take(MAX_FILE_BYTES)).read_until(b'\n', &mut line);
+    match read.and_then(|_| encoding::text(&line)) {
         Ok(line) if line.trim().is_empty() => Err(Error::Setup("there is no password on standard input".into())),
         Ok(line) => Ok(line.trim_end_matches(['\r', '\n']).to_owned()),
         Err(error) => Err(Error::Setup(format!("the password on standard input can't be read: {error}"))),

@@ -22,6 +22,7 @@ use memchr::{memchr_iter, memmem};
 use self::tokens::{Token, Tokens};
 use crate::error::{Error, Result};
 use crate::model::configuration::Dialect;
+use crate::model::encoding;
 
 /// What a dump contains.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -85,17 +86,14 @@ const POSTGRES_ARCHIVE: &[u8] = b"PGDMP";
 /// Whether a file is SQL with the table `config_info`. It is also true of dumps in a form that [`read`] refuses, so
 /// that the user learns the reason.
 pub(crate) fn is_dump(bytes: &[u8]) -> bool {
-    let decoded = utf16_unit(bytes).map(|unit| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    });
-    let bytes = decoded.as_ref().map_or(bytes, String::as_bytes);
+    let bytes = &*encoding::to_utf8(bytes);
     (bytes.starts_with(POSTGRES_ARCHIVE) || begins_as_sql(bytes)) && first_mention(bytes).is_some()
 }
 
 /// Reads a dump, by the rules of `dialect` if there is one. An error begins with `line N: `.
 pub(crate) fn read(bytes: &[u8], dialect: Option<Dialect>) -> Result<Dump> {
-    if utf16_unit(bytes).is_some() {
+    // The shell that has written UTF-16 may have changed the bytes of the texts on the way.
+    if matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, ..]) {
         return Err(fault(1, "the dump is in UTF-16; save it as UTF-8"));
     }
     if bytes.starts_with(POSTGRES_ARCHIVE) {
@@ -119,15 +117,6 @@ pub fn dump_has_texts(bytes: &[u8]) -> bool {
 
 fn fault(line: usize, what: &str) -> Error {
     Error::Input(format!("line {line}: {what}"))
-}
-
-/// Returns the function that reads two bytes of the file, if it is in UTF-16.
-fn utf16_unit(bytes: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match bytes {
-        [0xFF, 0xFE, ..] | [_, 0, ..] => Some(u16::from_le_bytes),
-        [0xFE, 0xFF, ..] | [0, _, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    }
 }
 
 fn begins_as_sql(bytes: &[u8]) -> bool {

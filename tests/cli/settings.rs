@@ -40,7 +40,6 @@ fn as_saved(text: &str) -> Vec<Vec<u8>> {
         marked.clone().into_bytes(),
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         text.trim_end().into(),
         format!("{windows}\r\n \r\n").into_bytes(),
     ]
@@ -371,6 +370,17 @@ fn settings_and_passwords_are_the_same_however_they_were_saved() {
             assert_eq!(load_from(&home, &[]).as_ref(), Ok(&plain), "{name}: {bytes:?}");
         }
     }
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let utf32 = |text: &str| text.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect::<Vec<_>>();
+    for (name, text) in &files {
+        // The last file is what the `>>` of PowerShell makes of a file in UTF-8.
+        for bytes in [utf16(text), utf32(&format!("\u{feff}{text}")), [text.as_bytes(), &utf16("# a\r\n")].concat()] {
+            fs::write(home.path().join(name), &bytes).unwrap();
+            assert!(load_from(&home, &[]).unwrap_err().contains("without a byte order mark"), "{name}");
+        }
+        fs::write(home.path().join(name), text).unwrap();
+    }
+    assert!(settings::read_password(&*utf16("one\n")).unwrap_err().message().contains("without a byte order mark"));
     for bytes in as_saved("one 密码\n") {
         assert_eq!(settings::read_password(bytes.as_slice()).unwrap(), "one 密码");
     }

@@ -68,7 +68,7 @@ fn parameters(input: &[u8]) -> bool {
     let mut parts = input.splitn(3, |byte| *byte == b'\n');
     let query = parts.next().and_then(|query| str::from_utf8(query).ok());
     let content_type = parts.next().and_then(|value| HeaderValue::from_bytes(value).ok());
-    let params = Params::read(|| "", &Method::POST, query, content_type.as_ref(), parts.next().unwrap_or_default());
+    let params = Params::read(&Method::POST, query, content_type.as_ref(), parts.next().unwrap_or_default());
     params.is_ok_and(|params| params.iter().filter_map(|(name, _)| params.given(name)).count() > 0)
 }
 

@@ -15,6 +15,7 @@ mod admin;
 mod auth;
 mod by_address;
 mod change_sets;
+mod charsets;
 mod checks;
 mod client;
 mod clock;

@@ -25,6 +25,7 @@ from programs import ROOT, releases
 
 OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6 = "136ca71", "506a8ca", "70c3d18", "b7c709f", "474a746"
 OF_0_7 = "59e1c34"
+UP_TO_0_7 = [OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6, OF_0_7]
 # A node has written a miss after this time.
 MISS_S = 5
 SCRIPTS = []
@@ -246,28 +247,28 @@ def ignore_files_that_come_and_go(desk):
     return [codes, texts(node)] == [[0, 0], {"G/a.yaml": "a: 1"}] or desk.is_release(OF_0_4)
 
 
-def is_stored_under_the_label_gbk(node, text, encoding, agent):
+def is_stored(node, text, encoding, agent, label="charset=GBK"):
     form = urlencode({"dataId": "a", "group": "G", "content": text}, encoding=encoding)
-    headers = {"Content-Type": "application/x-www-form-urlencoded; charset=GBK", "User-Agent": agent}
+    headers = {"Content-Type": f"application/x-www-form-urlencoded; {label}", "User-Agent": agent}
     with contextlib.closing(http.client.HTTPConnection(node.address, node.port, timeout=LIMIT_S)) as connection:
         connection.request("POST", target("cs/configs"), form, headers)
         connection.getresponse().read()
     return texts(node) == {"G/a": text}
 
 
-@script()
+@script(remedies=dict.fromkeys(UP_TO_0_7, "charset=UTF-8"))
 def publish_in_gbk(desk):
     """Release 0.4.0 reads the first two texts as UTF-8, which is a fault."""
-    node = desk.node()
-    stored = [is_stored_under_the_label_gbk(node, text, "gbk", "curl") for text in ["a=系统", "a=元", "a=订单"]]
+    node, encoding = desk.node(), "utf-8" if desk.remedy else "gbk"
+    stored = [is_stored(node, text, encoding, "curl", *desk.remedy) for text in ["a=系统", "a=元", "a=订单"]]
     return all(stored) or desk.is_release(OF_0_4)
 
 
-@script(since=OF_0_4)
+@script(since=OF_0_4, remedies=dict.fromkeys(UP_TO_0_7, "charset=UTF-8"))
 def publish_utf8_under_the_label_gbk(desk):
     node = desk.node()
-    cases = [("a=Zürich", "curl"), ("a=订单", "curl"), ("a=București", "node-urllib/2.44.1")]
-    return [is_stored_under_the_label_gbk(node, text, "utf-8", agent) for text, agent in cases]
+    by_script = [is_stored(node, text, "utf-8", "curl", *desk.remedy) for text in ["a=Zürich", "a=订单"]]
+    return [by_script, is_stored(node, "a=București", "utf-8", "node-urllib/2.44.1")]
 
 
 class Peer(http.server.BaseHTTPRequestHandler):
@@ -302,28 +303,30 @@ def notify(desk, port, variables):
     return desk.run("notify", "test", variables=variables).returncode
 
 
-@script()
+@script(remedies=dict.fromkeys(UP_TO_0_7, "http_proxy"))
 def notify_where_only_the_proxy_leads(desk):
     """Release 0.3.0 overlooks the variables in capitals, which is a fault."""
     proxy, [closed] = f"http://127.0.0.1:{peer(desk).server_port}", free_ports(1)
-    codes = {name: notify(desk, closed, {name: proxy}) for name in ("http_proxy", "HTTP_PROXY", "HTTPS_PROXY")}
-    return [codes["http_proxy"], set(codes.values()) == {0} or desk.is_release(OF_0_3)]
+    cases = [["http_proxy"], ["HTTP_PROXY"], ["HTTPS_PROXY", *desk.remedy]]
+    codes = [notify(desk, closed, dict.fromkeys(names, proxy)) for names in cases]
+    return [codes[0], set(codes) == {0} or desk.is_release(OF_0_3)]
 
 
-@script(since=OF_0_3)
+@script(since=OF_0_3, remedies=dict.fromkeys(UP_TO_0_7, "no_proxy"))
 def notify_where_the_proxy_is_down(desk):
     receiver, [closed] = peer(desk), free_ports(1)
-    names = ("http_proxy", "HTTP_PROXY", "HTTPS_PROXY")
-    return [notify(desk, receiver.server_port, {name: f"http://127.0.0.1:{closed}"}) for name in names]
+    proxy, exempt = f"http://127.0.0.1:{closed}", dict.fromkeys(desk.remedy, "0.0.0.0")
+    cases = [{"http_proxy": proxy}, {"HTTP_PROXY": proxy, **exempt}, {"HTTPS_PROXY": proxy}]
+    return [notify(desk, receiver.server_port, variables) for variables in cases]
 
 
-@script()
+@script(remedies=dict.fromkeys(UP_TO_0_7, "no_proxy"))
 def notify_past_the_proxy(desk):
     """Release 0.3.0 doesn't know these patterns, which is a fault."""
     receiver, proxy = peer(desk), f"http://127.0.0.1:{peer(desk).server_port}"
-    lists = ["*.0.0", "other,0.0.*", "0.0."]
+    lists = ["0.0.0.0", "other,0.0.0.0/16"] if desk.remedy else ["*.0.0", "other,0.0.*", "0.0."]
     codes = [notify(desk, receiver.server_port, {"http_proxy": proxy, "no_proxy": one}) for one in lists]
-    return [codes, receiver.messages == len(lists) or desk.is_release(OF_0_3)]
+    return [set(codes), receiver.messages == len(lists) or desk.is_release(OF_0_3)]
 
 
 @script()

@@ -10,6 +10,7 @@ use serde_json::json;
 use super::screen::Screen;
 use crate::error::{Error, Result};
 use crate::import::folder;
+use crate::model::encoding;
 use crate::model::verdict::Verdict;
 use crate::os::names;
 use crate::os::rights::{self, WithMode as _};
@@ -162,7 +163,7 @@ fn compare<'s>(source: &'s Source, root: &Path) -> Result<Work<'s>> {
             return Err(Error::Input(format!("a link joins {} and {path}, but their texts differ", other.path())));
         }
         let old = read(root, &path)?;
-        match old.as_deref().map(str::from_utf8) {
+        match old.as_deref().map(encoding::to_utf8).as_deref().map(str::from_utf8) {
             None => work.new.push((path.clone(), &one.text)),
             Some(Ok(old)) if old == one.text || plain(old) == one.text => continue,
             Some(_) => work.changed.push((path.clone(), &one.text)),

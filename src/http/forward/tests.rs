@@ -125,12 +125,11 @@ fn parts(request: &str) -> (String, Vec<String>, String) {
 async fn a_beat_is_passed_on_as_the_reference_does() {
     let reply = "{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
     let Pair { world, fake, service } = Pair::saying(200, reply).await;
-    let form = format!("port=8080&ip=10.1.0.1&beat=%7B%22ip%22%3A%22\u{e4}+%26%22%7D&serviceName={service}");
+    let form = format!("port=8080&ip=10.1.0.1&beat=%7B%22ip%22%3A%22%E4%BD%A0+%26%22%7D&serviceName={service}");
     let head = "PUT /nacos/v1/ns/instance/beat HTTP/1.1\r\nHost: 127.0.0.1:18301\r\nUser-Agent: Nacos-Java-Client:v1.4.8\r\n\
                 Client-Version: Nacos-Java-Client:v1.4.8\r\nAccept-Encoding: identity\r\nRequestId: 7\r\n\
                 Connection: close, x-hop\r\nX-Hop: 1\r\nKeep-Alive: timeout=5\r\nTE: trailers\r\n\
                 Content-Type: application/x-www-form-urlencoded;charset=GBK\r\n";
-    let form = form.replace('\u{e4}', "%C4%E3");
     let head = format!("{head}Content-Length: {}\r\n\r\n", form.len());
     let answer = world.client.send_verbatim(&head, form.as_bytes()).await;
     let (first, headers, body) = parts(&fake.asked()[0]);

@@ -13,15 +13,13 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use memchr::{memchr, memchr2};
 use multer::{Constraints, Multipart, SizeLimit};
 
-use super::charset::Charset;
-use super::{BodyParams, MAX_PARAMS, Params};
+use super::{BodyParams, MAX_PARAMS, Params, is_other_charset, label_in};
 use crate::error::{Error, Result};
 use crate::http::percent::{find_delimiter, unescape};
 
 /// The encoded text of a whole query or form.
 pub(super) struct Source<'a> {
     bytes: &'a [u8],
-    charset: Charset,
     /// The content of `bytes` as a string, if it is valid UTF-8. Checking the whole text once is faster than checking
     /// every name and value.
     text: Option<&'a str>,
@@ -29,21 +27,20 @@ pub(super) struct Source<'a> {
 
 impl<'a> Source<'a> {
     pub(super) fn query(text: &'a str) -> Self {
-        Self { bytes: text.as_bytes(), charset: Charset::Utf8, text: Some(text) }
+        Self { bytes: text.as_bytes(), text: Some(text) }
     }
 
-    pub(super) fn form(bytes: &'a [u8], charset: Charset) -> Self {
-        let text = if charset == Charset::Utf8 { std::str::from_utf8(bytes).ok() } else { None };
-        Self { bytes, charset, text }
+    pub(super) fn form(bytes: &'a [u8]) -> Self {
+        Self { bytes, text: str::from_utf8(bytes).ok() }
     }
 
-    /// Returns a name or value, and whether it had bytes that are invalid in the charset.
+    /// Returns a name or value, and whether it had bytes that are not UTF-8.
     #[inline(always)]
     fn decode(&self, range: Range<usize>, is_escaped: bool) -> Option<(Cow<'a, str>, bool)> {
         if let Some(plain) = self.text.filter(|_| !is_escaped) {
             return Some((Cow::Borrowed(plain.get(range)?), false));
         }
-        let (text, is_garbled) = self.charset.decode(unescape(self.bytes.get(range)?, true)?);
+        let (text, is_garbled) = text_of(unescape(self.bytes.get(range)?, true)?);
         Some((Cow::Owned(text), is_garbled))
     }
 
@@ -61,6 +58,14 @@ impl<'a> Source<'a> {
             Some(rest @ [first, ..]) if !is_end(*first) => (at + find_end(rest).unwrap_or(rest.len()), true),
             _ => (at, false),
         }
+    }
+}
+
+/// Returns the text in `bytes`, and whether some of them have become U+FFFD because they are not UTF-8.
+fn text_of(bytes: Vec<u8>) -> (String, bool) {
+    match String::from_utf8(bytes) {
+        Ok(text) => (text, false),
+        Err(fault) => (String::from_utf8_lossy(fault.as_bytes()).into_owned(), true),
     }
 }
 
@@ -83,14 +88,8 @@ pub(super) fn urlencoded<'a>(source: Source<'a>, params: &mut Params<'a>) {
     }
 }
 
-/// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out. A
-/// field that is not UTF-8 and names no charset is read in the `usual` one.
-pub(super) fn multipart(
-    body: &[u8],
-    content_type: Option<&HeaderValue>,
-    usual: Charset,
-    params: &mut Params<'_>,
-) -> Result<()> {
+/// Parses a multipart body and adds its text fields to `params`, up to [`MAX_PARAMS`]. Uploaded files are left out.
+pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params: &mut Params<'_>) -> Result<()> {
     let mut parts = parts(Bytes::copy_from_slice(body), content_type)?;
     at_once(async {
         while let Some(field) = parts.next_field().await? {
@@ -99,12 +98,13 @@ pub(super) fn multipart(
             }
             let name = field.name().filter(|name| !name.is_empty()).map(str::to_owned);
             if let (Some(name), None) = (name, field.file_name()) {
-                let label = Charset::of_content_type(field.headers().get(CONTENT_TYPE)).unwrap_or(usual);
-                let bytes = field.bytes().await?;
-                // UTF-16 has zero bytes, and without a mark it can pass for UTF-8.
-                let is_utf8 = str::from_utf8(&bytes)
-                    .is_ok_and(|text| !text.contains('\0') && !label.is_likelier_than_utf8(std::iter::once(text)));
-                let (value, is_garbled) = if is_utf8 { Charset::Utf8 } else { label }.decode(bytes.into());
+                let label = label_in(field.headers().get(CONTENT_TYPE)).or_else(|| label_in(content_type));
+                let is_labelled = label.is_some_and(is_other_charset);
+                let (value, is_garbled) = text_of(field.bytes().await?.into());
+                // UTF-16 only differs from ASCII by its zero bytes.
+                if is_labelled && (!value.is_ascii() || value.contains('\0')) {
+                    params.mislabelled = Some(params.pairs.len());
+                }
                 params.push(name.into(), value.into(), is_garbled);
             }
         }

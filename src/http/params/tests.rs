@@ -11,7 +11,7 @@ fn query(text: &str) -> Params<'_> {
 
 fn read<'a>(method: &str, query: &'a str, content_type: &str, body: &'a [u8]) -> Params<'a> {
     let method = Method::from_bytes(method.as_bytes()).unwrap();
-    Params::read(|| "", &method, Some(query), Some(&HeaderValue::from_str(content_type).unwrap()), body).unwrap()
+    Params::read(&method, Some(query), Some(&HeaderValue::from_str(content_type).unwrap()), body).unwrap()
 }
 
 fn pairs<'s>(params: &'s Params<'_>) -> Vec<(&'s str, &'s str)> {
@@ -83,7 +83,7 @@ fn where_parameters_come_from() {
         let params = read(method, "a=1", content_type, body);
         assert_eq!((params.get("a"), params.get("b")), (Some("1"), expected), "{method} {content_type}");
     }
-    assert_eq!(Params::read(|| "", &Method::POST, None, None, form).unwrap().get("b"), None);
+    assert_eq!(Params::read(&Method::POST, None, None, form).unwrap().get("b"), None);
     assert_eq!(read("DELETE", "", FORM, b"").get("b"), None);
 }
 
@@ -104,93 +104,29 @@ fn forms_of_clients() {
 }
 
 #[test]
-fn charsets_of_forms() {
-    let gbk = "application/x-www-form-urlencoded; charset=GBK";
-    assert_eq!(read("PUT", "q=%E4%BD%A0", gbk, b"a=%C4%E3&b=\xc4\xe3").get("a"), Some("\u{4f60}"));
-    assert_eq!(read("PUT", "q=%E4%BD%A0", gbk, b"a=%C4%E3&b=\xc4\xe3").get("b"), Some("\u{4f60}"));
-    assert_eq!(read("PUT", "q=%E4%BD%A0", gbk, b"a=1").get("q"), Some("\u{4f60}"));
-    let latin = "application/x-www-form-urlencoded;charset=ISO-8859-1";
-    assert_eq!(read("PUT", "", latin, b"a=%E9%80").get("a"), Some("\u{e9}\u{80}"));
-    let unknown = "application/x-www-form-urlencoded;charset=nonsense";
-    assert_eq!(read("PUT", "", unknown, "a=\u{e9}".as_bytes()).get("a"), Some("\u{e9}"));
-}
-
-#[test]
-fn ordinary_utf8_is_utf8_whatever_its_label() {
-    let sent = "a=Z%C3%BCrich&b=订单";
-    for label in ["GBK", "gb18030", "ISO-8859-1", "US-ASCII", "Shift_JIS", "UTF-16", "nonsense"] {
-        let (form, named) = (format!("{FORM}; charset={label}"), format!("{sent}&encoding={label}"));
-        for params in
-            [read("POST", "", &form, sent.as_bytes()), read("POST", "", FORM, named.as_bytes()), query(&named)]
-        {
-            assert_eq!(pairs(&params)[..2], [("a", "Zürich"), ("b", "订单")], "{label}");
-            assert_eq!(params.check_encoding(), Ok(()));
-        }
-        let head =
-            format!("--X\r\nContent-Disposition: form-data; name=a\r\nContent-Type: text/plain; charset={label}");
-        let body = format!("{head}\r\n\r\nZürich\r\n--X--\r\n");
-        assert_eq!(read("POST", "", "multipart/form-data; boundary=X", body.as_bytes()).get("a"), Some("Zürich"));
-    }
-    // The bytes of `a` are valid UTF-8 too, but the form as a whole is not.
-    let gbk = format!("{FORM}; charset=GBK");
-    assert_eq!(pairs(&read("POST", "", &gbk, b"a=%D2%BB&b=%D6%D0")), [("a", "一"), ("b", "中")]);
-}
-
-#[test]
-fn a_short_text_is_read_as_it_was_written() {
-    let gbk = encoding_rs::GBK;
-    let utf8 = encoding_rs::UTF_8;
-    for (texts, written_in, label) in [
-        ("系统 状态 目录 元 一 模式 2小时 学校 订单", gbk, "GBK"),
-        ("系统", gbk, "gb2312"),
-        ("系统", gbk, "GB18030"),
-        ("치", encoding_rs::EUC_KR, "EUC-KR"),
-        ("系统 Zürich Łódź Привет Αθήνα שלום مرحبا 25°C 好hǎo", utf8, "GBK"),
-        ("București Țară cumpărăturișiîn Azərbaycan Қазақстан Հայաստան ĉiuĵaŭde hǎo", utf8, "GBK"),
-        ("București", utf8, "GB18030"),
-        ("București", utf8, "Big5"),
-        ("București ĉiuĵaŭde", utf8, "EUC-KR"),
-        ("București", utf8, "ISO-8859-1"),
-        ("București", utf8, "EUC-JP"),
+fn a_label_only_matters_for_what_it_covers_and_is_not_ascii() {
+    let parts = |label: &str, text: &str| {
+        format!(
+            "--X\r\nContent-Disposition: form-data; name=b\r\nContent-Type: text/plain{label}\r\n\r\n{text}\r\n--X--\r\n"
+        )
+    };
+    let multi = "multipart/form-data; boundary=X";
+    for (query, content_type, label, body, mislabelled) in [
+        ("a=%C3%A9", FORM, "; charset=GBK", "b=é".to_owned(), Some("b")),
+        ("a=%C3%A9", FORM, " ; Charset=\"cp936\"", "b=%FF".to_owned(), Some("b")),
+        ("a=%C3%A9", FORM, "; charset=ISO-8859-1", "b=1".to_owned(), None),
+        ("a=%C3%A9&encoding=", FORM, "; charset=\"UTF8\"", "b=é".to_owned(), None),
+        ("a=%C3%A9", FORM, "", "encoding=GBK".to_owned(), Some("a")),
+        ("a=1&encoding=GBK", FORM, "; charset=GBK", "b=1".to_owned(), None),
+        ("", multi, "", parts("; charset=GBK", "é"), Some("b")),
+        ("", multi, "", parts("; charset=UTF-16LE", "1\0"), Some("b")),
+        ("", multi, "; charset=GBK", parts("", "é"), Some("b")),
+        ("", multi, "; charset=GBK", parts("; charset=UTF-8", "é"), None),
+        ("a=%C3%A9", multi, "", parts("; charset=ISO-8859-1", "1"), None),
     ] {
-        for text in texts.split(' ') {
-            let bytes = written_in.encode(text).0;
-            let sent = format!("a={}", percent_encoding::percent_encode(&bytes, percent_encoding::NON_ALPHANUMERIC));
-            let named = format!("{sent}&encoding={label}");
-            let head =
-                format!("--X\r\nContent-Disposition: form-data; name=a\r\nContent-Type: text/plain; charset={label}");
-            let parts = [head.as_bytes(), b"\r\n\r\n", &bytes, b"\r\n--X--\r\n"].concat();
-            for params in [
-                read("POST", "", &format!("{FORM}; charset={label}"), sent.as_bytes()),
-                read("POST", "", FORM, named.as_bytes()),
-                read("POST", "", "multipart/form-data; boundary=X", &parts),
-                query(&named),
-            ] {
-                assert_eq!(params.get("a"), Some(text), "{label}");
-            }
-        }
+        let params = read("POST", query, &[content_type, label].concat(), body.as_bytes());
+        assert_eq!(params.name_at(params.mislabelled), mislabelled, "{query} {label} {body}");
     }
-}
-
-#[test]
-fn the_node_client_may_use_any_letters() {
-    let label = HeaderValue::from_str(&format!("{FORM}; charset=GBK")).unwrap();
-    let body = "a=București Հայաստան".as_bytes();
-    let params = Params::read(|| "node-urllib/2.44.1 Node.js/20", &Method::POST, None, Some(&label), body).unwrap();
-    assert_eq!(params.get("a"), Some("București Հայաստան"));
-}
-
-#[test]
-fn encoding_names_the_charset_of_what_is_not_utf8() {
-    assert_eq!(query("a=%E9&encoding=ISO-8859-1").get("a"), Some("\u{e9}"));
-    assert_eq!(
-        read("POST", "a=%D6%D0", FORM, "encoding=GBK&b=中".as_bytes()).iter().filter(|(_, one)| *one == "中").count(),
-        2
-    );
-    assert_eq!(query("a=%C3%A9&encoding=UTF-8").get("a"), Some("\u{e9}"));
-    assert_eq!(query("a=%C3%A9&encoding=nonsense").get("a"), Some("\u{e9}"));
-    assert_eq!(query("a=%C3%A9&encoding=").get("a"), Some("\u{e9}"));
-    assert_eq!(query("a=x&encoding=GBK").get("a"), Some("x"));
 }
 
 #[test]
@@ -227,7 +163,7 @@ fn multipart_bodies() {
     let cut = body.split_at(body.len() - 12).0;
     for (content_type, body) in [(multi, cut), ("multipart/form-data", &body), (multi, "nothing of the kind")] {
         let content_type = HeaderValue::from_str(content_type).unwrap();
-        let fault = Params::read(|| "", &Method::POST, None, Some(&content_type), body.as_bytes()).unwrap_err();
+        let fault = Params::read(&Method::POST, None, Some(&content_type), body.as_bytes()).unwrap_err();
         assert!(matches!(fault, Error::Input(_)), "{fault}");
     }
     let many = [part("name=\"a\"", "1").repeat(MAX_PARAMS + 5), "--XX--\r\n".to_owned()].concat();
@@ -281,7 +217,7 @@ proptest::proptest! {
             "multipart/form-data; boundary=", "application/x-www-form-urlencoded;charset=UTF-16",
         ];
         let content_type = HeaderValue::from_static(types[kind]);
-        if let Ok(params) = Params::read(|| "", &Method::POST, Some(&query), Some(&content_type), &body) {
+        if let Ok(params) = Params::read(&Method::POST, Some(&query), Some(&content_type), &body) {
             for (name, _) in params.iter() {
                 proptest::prop_assert!(params.get(name).is_some());
             }
@@ -291,7 +227,7 @@ proptest::proptest! {
     #[test]
     fn multipart_never_panics(body in "(--a|\r\n|Content-Disposition: form-data|; name=|\"|--|x){0,30}") {
         let content_type = HeaderValue::from_static("multipart/form-data; boundary=a");
-        let _ = Params::read(|| "", &Method::POST, None, Some(&content_type), body.as_bytes());
+        let _ = Params::read(&Method::POST, None, Some(&content_type), body.as_bytes());
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(super) fn lines<'r>(mut saved: impl Read + 'r) -> io::Result<impl BufRead + 
         Some(encoding::GZIP) => Box::new(MultiGzDecoder::new(Cursor::new(start).chain(saved))),
         Some(program) => return Err(encoding::compressed(program)),
     };
-    Ok(Lines { text: BufReader::new(encoding::reader(plain)?), line: Cursor::default() })
+    Ok(Lines { text: BufReader::new(encoding::reader(plain)), line: Cursor::default() })
 }
 
 struct Lines<R> {
@@ -42,7 +42,7 @@ impl<R: BufRead> Lines<R> {
                 return Ok(line);
             }
             if !row.is_empty() {
-                std::str::from_utf8(row).map_err(|_| encoding::not_utf8())?;
+                encoding::text(row)?;
                 return Ok([row, b"\n"].concat());
             }
         }

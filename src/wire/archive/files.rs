@@ -7,6 +7,7 @@ use zip::ZipArchive;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::{Kind, MAX_TEXT_BYTES};
+use crate::model::encoding;
 
 /// The most bytes that all files of an archive may have together when they are unpacked.
 pub(crate) const MAX_UNPACKED_BYTES: usize = 64 << 20;
@@ -35,7 +36,7 @@ impl File {
 
     pub(super) fn into_text(self) -> Result<String> {
         let path = self.path.clone();
-        String::from_utf8(self.into_bytes()?)
+        String::from_utf8(encoding::to_utf8(&self.into_bytes()?).into_owned())
             .map_err(|_| Error::Input(format!("{path} in the archive is not UTF-8; save it as UTF-8")))
     }
 }
@@ -55,7 +56,15 @@ pub(super) fn unpack(bytes: &[u8], max_files: usize) -> Result<Vec<File>> {
         if entry.name_raw().len() > MAX_PATH_BYTES {
             return Err(damaged(&format_args!("a path has more than {MAX_PATH_BYTES} bytes")));
         }
-        let Some(path) = path_of(entry.name_raw(), &entry.name().unwrap_or_default()) else { continue };
+        // The Explorer of Windows writes names in the code page of the user, and doesn't say which that is.
+        if str::from_utf8(entry.name_raw()).is_err() {
+            return Err(Error::Input(format!(
+                "the name {} in the archive is not UTF-8; pack the files anew, with jar -cMf or with the parameter cu=on of \
+                 7-Zip",
+                String::from_utf8_lossy(entry.name_raw())
+            )));
+        }
+        let Some(path) = path_of(entry.name_raw()) else { continue };
         if files.len() == max_files + 2 {
             return Err(Error::Input(format!("an archive may have {max_files} configurations")));
         }
@@ -75,14 +84,9 @@ pub(super) fn unpack(bytes: &[u8], max_files: usize) -> Result<Vec<File>> {
     Ok(files)
 }
 
-/// Returns the path of an entry with slashes, or `None` for a folder and for litter. `in_cp437` is the name as the ZIP
-/// standard reads it.
-pub(super) fn path_of(raw: &[u8], in_cp437: &str) -> Option<String> {
-    // Windows writes names in the code page of the user. Common Chinese characters have two bytes from 0xA1 on, and
-    // the letters of Western code pages mostly lie below.
-    let is_chinese = raw.iter().all(|byte| byte.is_ascii() || *byte >= 0xa1);
-    let chinese = || encoding_rs::GBK.decode_without_bom_handling_and_without_replacement(raw).filter(|_| is_chinese);
-    let name = str::from_utf8(raw).ok().map(Into::into).or_else(chinese).unwrap_or(in_cp437.into());
+/// Returns a path as its author has meant it, with slashes, or `None` for a folder and for litter.
+pub(crate) fn path_of(raw: &[u8]) -> Option<String> {
+    let name = String::from_utf8_lossy(raw);
     // macOS splits a letter from its accent.
     let name = ComposingNormalizerBorrowed::new_nfc().normalize(&name).replace('\\', "/").replace(ESCAPED_COLON, ":");
     let parts: Vec<&str> = name.split('/').filter(|part| !part.is_empty()).skip_while(|part| *part == ".").collect();

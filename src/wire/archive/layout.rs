@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::files::File;
+pub(crate) use super::files::path_of;
 use super::loose::{self, Loose};
 use super::manifest::{self, Item, Manifest, OldManifest, Strictness};
 use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
 use crate::error::{Error, Result};
-use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
+use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, encoding};
 use crate::wire::source::ignored::{self, GitFile, Ignored};
 use crate::wire::source::{self, Choice, Source, Wanted, plain};
 
@@ -21,11 +22,6 @@ pub(crate) const MANIFEST_FILE: &str = MANIFEST;
 const MAX_REMARKS: usize = 50;
 /// Why a folder with an empty manifest can't prune. A failed command may have erased its namespace.
 pub(crate) const EMPTY_MANIFEST: &str = ".metadata.yml is empty, so the namespace is only certain with --namespace";
-
-/// Returns a path as its author has meant it, or `None` for the files that Windows and macOS add.
-pub(crate) fn path_of(raw: &[u8]) -> Option<String> {
-    files::path_of(raw, &String::from_utf8_lossy(raw))
-}
 
 /// Reads a ZIP file.
 pub(crate) fn of_archive(bytes: &[u8], choice: &Choice) -> Result<Source> {
@@ -133,7 +129,7 @@ fn take_text<F>(
     read: impl Fn(F) -> Result<Vec<u8>>,
 ) -> Result<Option<String>> {
     let file = files.iter().position(|(path, _)| path == name).map(|at| files.remove(at).1);
-    file.map(|file| text_of(name, read(file)?, false)).transpose()
+    file.map(|file| text_of(name, &read(file)?, false)).transpose()
 }
 
 /// What the manifest of a source says, before any text is read.
@@ -179,7 +175,10 @@ impl Frame {
 /// Returns the configuration `item` with the text in `bytes`, which are those of the file at `path`.
 fn wanted(path: &str, item: Item, bytes: Vec<u8>, is_export: bool) -> Result<Wanted> {
     let Item { group, data_id, kind, details, is_verbatim, is_unchecked } = item;
-    let text = text_of(path, bytes, is_verbatim)?;
+    if path.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(Error::Input(format!("the name {path} is not UTF-8; rename the file")));
+    }
+    let text = text_of(path, &bytes, is_verbatim)?;
     let text = if is_verbatim || is_export { text } else { plain(&text).into_owned() };
     let details = details.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     let file = Wanted { place: path.to_owned(), is_file: true, is_unchecked, ..Wanted::default() };
@@ -299,18 +298,20 @@ fn is_leftover(name: &str) -> bool {
         || ["_BACKUP_", "_BASE_", "_LOCAL_", "_REMOTE_"].iter().any(is_numbered)
 }
 
-/// Returns the text in a file, or an error with the line of the first byte that is not UTF-8.
-pub(super) fn text_of(path: &str, bytes: Vec<u8>, is_verbatim: bool) -> Result<String> {
-    let line = |bytes: &[u8], at: usize| 1 + bytes.iter().take(at).filter(|byte| **byte == b'\n').count();
-    let refusal =
-        |line: usize, what: &str| Error::Input(format!("{path}, line {line}: {what}; save the file as UTF-8"));
-    // UTF-16 has zero bytes, and without a mark it can pass for UTF-8.
-    if let Some(at) = memchr::memchr(0, &bytes).filter(|_| !is_verbatim) {
-        return Err(refusal(line(&bytes, at), "this is UTF-16, or no text at all"));
+/// Returns the text in a file, or an error with the line of the first byte that is no text.
+pub(super) fn text_of(path: &str, saved: &[u8], is_verbatim: bool) -> Result<String> {
+    let bytes = encoding::to_utf8(saved);
+    let refusal = |at: usize, what: &str| {
+        let line = 1 + bytes.iter().take(at).filter(|byte| **byte == b'\n').count();
+        Error::Input(format!("{path}, line {line}: {what}; save the file as UTF-8"))
+    };
+    match (memchr::memchr(0, &bytes), str::from_utf8(&bytes)) {
+        (Some(at), _) if !is_verbatim => {
+            Err(refusal(at, "this is UTF-16 without a byte order mark, or no text at all"))
+        }
+        (_, Err(error)) => Err(refusal(error.valid_up_to(), "this is another encoding, such as GBK")),
+        (_, Ok(text)) => Ok(text.to_owned()),
     }
-    String::from_utf8(bytes).map_err(|error| {
-        refusal(line(error.as_bytes(), error.utf8_error().valid_up_to()), "this is another encoding, such as GBK")
-    })
 }
 
 #[cfg(test)]
@@ -444,6 +445,16 @@ mod tests {
             let error = read(&[("G/a", bytes)], None).err().unwrap();
             assert!(error.message().starts_with(said), "{error}");
         }
+        let name = path_of(b"G/\xc5\xe4.yml").unwrap();
+        assert!(read(&[(&name, b"a: 1")], None).err().unwrap().message().ends_with("is not UTF-8; rename the file"));
+    }
+
+    #[test]
+    fn files_may_be_utf16() {
+        let saved =
+            |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>();
+        let source = read(&[("G/a", &saved("a: 订单\r\n")), (MANIFEST, &saved("namespace: dev\r\n"))], None).unwrap();
+        assert_eq!((source.home.as_deref(), &*source.texts[0].text), (Some("dev"), "a: 订单\n"));
     }
 
     #[test]

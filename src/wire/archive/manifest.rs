@@ -9,6 +9,7 @@ use yaml_rust2::scanner::TScalarStyle;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
+use crate::model::encoding;
 use crate::wire::number::switch_word;
 
 /// The fields of an item that are details, each with the name of its detail.
@@ -255,7 +256,7 @@ fn kind_named(name: &str) -> Kind {
 
 /// Whether `nacre configs pull` has written a manifest.
 pub(super) fn is_of_folder(bytes: &[u8]) -> bool {
-    memchr::memmem::find(bytes, HEAD.as_bytes()).is_some()
+    memchr::memmem::find(&encoding::to_utf8(bytes), HEAD.as_bytes()).is_some()
 }
 
 /// Makes an item from the keys and values of its map, which alternate.

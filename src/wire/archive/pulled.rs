@@ -29,7 +29,7 @@ pub(crate) struct Renewed {
 
 impl Earlier {
     pub(crate) fn read(bytes: Vec<u8>) -> Result<Self> {
-        let text = layout::text_of(layout::MANIFEST_FILE, bytes, false)?;
+        let text = layout::text_of(layout::MANIFEST_FILE, &bytes, false)?;
         Ok(Self { manifest: manifest::read(&text, Strictness::Folder)?, text })
     }
 

@@ -82,13 +82,13 @@ fn tags_come_back_from_places_that_nacos_passes_over() {
 }
 
 #[test]
-fn names_in_the_code_pages_of_windows_are_read() {
-    for (raw, name) in [(&b"\xc5\xe4\xd6\xc3"[..], "配置"), (b"gr\x94\xe1", "größ")] {
-        let mut bytes = zip_of(&[("G/XXXX", b"a")]);
+fn names_in_the_code_pages_of_windows_are_refused() {
+    for raw in [b"\xc5\xe4\xd6\xc3", b"gr\x94\xe1"] {
+        let mut bytes = zip_of(&[("G/a", b"a"), ("G/XXXX", b"a")]);
         while let Some(at) = bytes.windows(4).position(|four| four == b"XXXX") {
             bytes[at..at + 4].copy_from_slice(raw);
         }
-        assert_eq!(read(&bytes, 9).unwrap().configurations[0].data_id, name);
+        assert!(read(&bytes, 9).unwrap_err().message().contains("is not UTF-8; pack the files anew"));
     }
 }
 

@@ -58,8 +58,8 @@ impl GitFile {
 
     pub(crate) fn of(bytes: &[u8]) -> Self {
         // Git can't read the UTF-16 that PowerShell writes, but its author has meant these patterns.
-        let bytes = encoding::read(bytes, u64::MAX).unwrap_or_else(|_| bytes.to_vec());
-        let text = String::from_utf8_lossy(&bytes);
+        let bytes = encoding::to_utf8(bytes);
+        let text = String::from_utf8_lossy(&bytes).replace('\u{feff}', "");
         let patterns =
             text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
         Self { patterns, ..Self::default() }

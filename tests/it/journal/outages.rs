@@ -15,7 +15,7 @@ use super::{KEEP, PATIENCE, entries, lines, run, wait_for_lines};
 use crate::auth::{PROPERTIES, Site};
 use crate::cluster::trio::Trio;
 use crate::metrics::OPENED;
-use crate::program::succeed;
+use crate::program::{execute, nacre, succeed};
 use crate::receiver::{CLOSE, ReceivedRequest, reply, serve};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -405,4 +405,38 @@ fn all_members_take_over_the_outage_that_one_has_found_by_the_state() {
     wait_for_all(&["began", "dismissed"]);
     receiver.wait_for("outage missing dismissed");
     assert_eq!(receiver.taken().concat(), ["outage later began", "outage missing began", "outage missing dismissed"]);
+}
+
+#[test]
+fn a_notification_goes_the_one_way_that_the_variables_name() {
+    // One socket is both the proxy and the receiver. The address 0.0.0.0 leads to it, and is not exempt as loopback.
+    let seen = Arc::new(Mutex::new(Vec::new()));
+    let lines = Arc::clone(&seen);
+    let address = serve(move |request| {
+        lines.lock().unwrap().push(format!("{} {}", request.method, request.target));
+        Some(reply(502, CLOSE, ""))
+    });
+    let (direct, forwarded, tunnel) = ("POST /hook", "POST http://0.0.0.0:", "CONNECT 0.0.0.0:");
+    for (start, variables, expected) in [
+        ("http://0.0.0.0", "HTTP_PROXY=@", forwarded),
+        ("http://0.0.0.0", "http_proxy=http://@/", forwarded),
+        ("http://0.0.0.0", "HTTPS_PROXY=@", direct),
+        ("http://0.0.0.0", "ALL_PROXY=@", forwarded),
+        ("http://0.0.0.0", "http_proxy=@;NO_PROXY=localhost, 0.0.0.0/24", direct),
+        ("http://0.0.0.0", "http_proxy=@;no_proxy=*", direct),
+        ("http://127.0.0.1", "http_proxy=@", direct),
+        ("http://localhost", "ALL_PROXY=@", direct),
+        ("https://0.0.0.0", "https_proxy=@", tunnel),
+    ] {
+        let home = tempfile::tempdir().unwrap();
+        let url = format!("nacre.notify.url={start}:{}/hook", address.port());
+        std::fs::create_dir(home.path().join("conf")).unwrap();
+        std::fs::write(home.path().join("conf/application.properties"), url).unwrap();
+        let variables = variables.replace('@', &address.to_string());
+        let mut command = nacre();
+        command.env_clear().envs(variables.split(';').filter_map(|one| one.split_once('=')));
+        execute(command.args(["notify", "test", "--home"]).arg(home.path())).is(1, &["not delivered"]);
+        let seen = std::mem::take(&mut *seen.lock().unwrap());
+        assert!(seen.len() == 1 && seen[0].starts_with(expected), "{variables}: {seen:?}");
+    }
 }
