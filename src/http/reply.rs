@@ -204,7 +204,7 @@ impl Reply {
         let reply = Self::new(StatusCode::FOUND, None, Bytes::new());
         // The address of a redirect contains parts of the request. If a client has sent parts that are not allowed in a
         // header, the answer has no `Location` header.
-        match HeaderValue::from_str(address.as_ref()) {
+        match HeaderValue::from_bytes(address.as_ref().as_bytes()) {
             Ok(address) => reply.with_header((LOCATION, address)),
             Err(_) => reply,
         }

@@ -67,7 +67,9 @@ fn request(host: &str, port: i32, path: &str, headers: &str) -> Option<Request<E
     map.insert(USER_AGENT, AGENT);
     map.insert(CONNECTION, HeaderValue::from_static("close"));
     // These replace the usual ones. Only settings from Nacos or an earlier release can have invalid headers.
-    let header = |(name, value): (&str, &str)| Some((name.parse::<HeaderName>().ok()?, value.parse().ok()?));
+    let header = |(name, value): (&str, &str)| {
+        Some((name.parse::<HeaderName>().ok()?, HeaderValue::from_bytes(value.as_bytes()).ok()?))
+    };
     map.extend(headers_of(headers).flatten().filter_map(header).collect::<HeaderMap>());
     Some(request)
 }

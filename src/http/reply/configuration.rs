@@ -59,7 +59,8 @@ impl Reply {
         let content = &configuration.content;
         let modified = UNIX_EPOCH + Duration::from_secs((configuration.modified.time_ms() / 1_000).min(LAST_SECOND));
         let mut headers = Vec::with_capacity(4);
-        let mut add = |name, value: String| headers.extend(HeaderValue::try_from(value).map(|value| (name, value)));
+        let mut add =
+            |name, value: String| headers.extend(HeaderValue::try_from(value.into_bytes()).map(|value| (name, value)));
         add(CONTENT_MD5, content.text.md5.hex());
         add(LAST_MODIFIED, httpdate::fmt_http_date(modified));
         if let Some(key) = content.detail(detail::ENCRYPTED_KEY) {

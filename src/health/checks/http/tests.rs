@@ -109,6 +109,8 @@ async fn the_request_that_the_instance_receives() {
             "{path}"
         );
     }
+    let _ = check("127.0.0.1", port, "/", "x-env:生产").await;
+    assert!(requests.recv().await.unwrap().contains(": 生产\r\n"));
     let _ = check("127.0.0.1", port, "/", "Host: other").await;
     let request = requests.recv().await.unwrap().to_lowercase();
     assert!(request.contains("host: other\r\n") && request.contains("user-agent: vipserver\r\n"), "{request}");
