@@ -29,9 +29,6 @@ use crate::settings::Config;
 use crate::settings::dns::{DnsSettings, NAMESPACES_KEY};
 use crate::wire::dns::{Zone, address_in};
 
-/// The log has at most this many [`Warnings`] of one kind in [`WARNING_PAUSE_MS`].
-const MAX_WARNINGS: usize = 16;
-const WARNING_PAUSE_MS: u64 = 60_000;
 /// The longest name in DNS has this many characters.
 const MAX_NAME_CHARS: usize = 253;
 
@@ -93,12 +90,8 @@ pub(super) struct Warnings(Mutex<Vec<(String, u64)>>);
 
 impl Warnings {
     pub(super) fn warn(&self, app: &App, line: String) {
-        let now_ms = app.clock.now_ms();
-        let mut recent = self.0.lock();
-        recent.retain(|(_, logged_ms)| now_ms < logged_ms + WARNING_PAUSE_MS);
-        if recent.len() < MAX_WARNINGS && recent.iter().all(|(logged, _)| *logged != line) {
+        if callers::is_due(&mut self.0.lock(), &line, app.clock.now_ms()) {
             tracing::warn!("{line}");
-            recent.push((line, now_ms));
         }
     }
 }

@@ -102,7 +102,7 @@ pub(super) async fn is_tried_again<T>(result: &Result<T>, attempts: &mut u64) ->
         return false;
     }
     // Members that wait equally long would keep overtaking each other.
-    let pause_ms = getrandom::u64().unwrap_or_default() % (10 * *attempts);
+    let pause_ms = fastrand::u64(..10 * *attempts);
     tokio::time::sleep(Duration::from_millis(pause_ms)).await;
     true
 }

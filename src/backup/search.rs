@@ -4,6 +4,7 @@
 //! series, and no series is chosen on a guess. Only the series of one cluster can be compared, by their Raft entries.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::round::list;
@@ -51,7 +52,8 @@ pub(crate) fn search(job: &Job<'_>, source: &Path, until_ms: u64) -> Result<Foun
     for listed in all {
         let seen = found.damaged.len() + found.candidates.len();
         for (file, named_ms) in listed.into_iter().filter(|(_, named_ms)| is_in_time(*named_ms)) {
-            match summarize(job, &file) {
+            File::open(&file).map_err(|error| Error::Setup(format!("{} can't be read: {error}", file.display())))?;
+            match summarize(job, Some(&file)) {
                 Ok(summary) if is_in_time(named_ms.or(summary.date_ms)) => {
                     found.candidates.push(Candidate { file, date_ms: named_ms.or(summary.date_ms), summary });
                     break;

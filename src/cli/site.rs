@@ -15,7 +15,8 @@ use super::terminal;
 use crate::client::Reply;
 use crate::client::endpoint::Fault;
 use crate::error::{Error, Refusal, Result};
-use crate::model::address::{ip_of, with_port};
+use crate::model::address::ip_of;
+use crate::model::maintenance::Endpoint;
 use crate::wire::inventory::{Found, Name};
 use crate::wire::json;
 use crate::wire::maintenance::{Changed, Share, Site, Spread};
@@ -32,22 +33,16 @@ const ALL_NAMESPACES: &str = "*";
 pub(super) struct AddressFlags {
     /// Address of the instances; with a port, write an IPv6 address in brackets
     #[arg(value_name = "IP[:PORT]", value_parser = address)]
-    address: Address,
+    address: Endpoint,
     #[command(flatten)]
     common: ServiceFlags,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Address {
-    host: String,
-    port: Option<u16>,
-}
-
 /// Instances may also be registered under a host name.
-fn address(text: &str) -> Result<Address, &'static str> {
+fn address(text: &str) -> Result<Endpoint, &'static str> {
     let (host, port) = match text.rsplit_once(':') {
         Some((host, port)) if ip_of(text).is_none() => {
-            (host, Some(port.parse().map_err(|_| "the port must be a number up to 65535")?))
+            (host, Some(port.parse::<u16>().map_err(|_| "the port must be a number up to 65535")?.into()))
         }
         _ => (text, None),
     };
@@ -55,7 +50,7 @@ fn address(text: &str) -> Result<Address, &'static str> {
     if ip_of(host).is_none() && !is_name {
         return Err("it must be an IP address or a host name, such as 10.0.3.9 or 10.0.3.9:8080");
     }
-    Ok(Address { host: host.to_owned(), port })
+    Ok(Endpoint::new(host, port))
 }
 
 /// Asks a server about the instances at one address.
@@ -143,11 +138,9 @@ impl<'f> SiteClient<'f> {
 
     /// Says that the namespace has nothing at the address.
     pub(super) fn nothing(&self) -> String {
-        let Address { host, port } = &self.flags.address;
-        let address = port.map_or_else(|| host.clone(), |port| with_port(host, port.into()));
         let place =
             if self.namespace == ALL_NAMESPACES { "any namespace".to_owned() } else { self.flags.common.place() };
-        format!("there is no instance at {address} in {place}")
+        format!("there is no instance at {} in {place}", self.flags.address)
     }
 
     /// Prints that, together with what exists instead.
@@ -221,7 +214,7 @@ mod tests {
             ("[fd00::1]:80", "[fd00::1]", Some(80)),
             ("db-1.example:3306", "db-1.example", Some(3306)),
         ] {
-            assert_eq!(address(text), Ok(Address { host: host.into(), port }));
+            assert_eq!(address(text), Ok(Endpoint::new(host, port)));
         }
         for wrong in ["", ":80", "10.0.0.1:", "10.0.0.1:65536", "10.0.0", "10.0.0.*", "10.0.0.0/8", "http://a:80"] {
             assert!(address(wrong).is_err(), "{wrong}");

@@ -69,10 +69,7 @@ pub(super) async fn identity(raft_log: &AsyncRaftLog) -> Result<Id> {
 }
 
 fn random() -> Result<u64> {
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes)
-        .map_err(|fault| Error::Setup(format!("the system provides no random numbers: {fault}")))?;
-    Ok(u64::from_be_bytes(bytes))
+    getrandom::u64().map_err(|fault| Error::Setup(format!("the system provides no random numbers: {fault}")))
 }
 
 /// Returns the Raft group that this node has to join, or `None` if it can stay in its own. The node has to join another

@@ -21,6 +21,7 @@ use crate::auth::Area;
 use crate::auth::access::READ_ALL;
 use crate::model::address::ip_in;
 use crate::model::pattern::Part;
+use crate::model::plural::first_of;
 use crate::model::{DEFAULT_GROUP, ServiceKey, is_app_name};
 
 /// A cell of the list names this many things.
@@ -139,9 +140,7 @@ fn row(view: &View, host: &Host, users: &Users, part: &Part) -> Markup {
 
 /// Joins the first few of the different `texts`.
 fn some_of<'a>(texts: impl Iterator<Item = &'a str>) -> String {
-    let all: BTreeSet<_> = texts.collect();
-    let more = if all.len() > MAX_NAMED { Some("…") } else { None };
-    all.into_iter().take(MAX_NAMED).chain(more).collect::<Vec<_>>().join(", ")
+    first_of(texts.collect::<BTreeSet<_>>().iter(), MAX_NAMED)
 }
 
 /// Returns the link to the page of one machine.

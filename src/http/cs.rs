@@ -15,7 +15,7 @@ pub(super) mod variants;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use hyper::header::{HeaderName, USER_AGENT};
+use hyper::header::HeaderName;
 
 use super::call::{Call, Step};
 use super::params::Params;
@@ -226,10 +226,8 @@ pub(crate) fn publish(call: &Call<'_>) -> Result<Step> {
 
 /// Whether a client library has sent a request. The library for operators names the group as `/v3` does.
 fn is_from_library(call: &Call<'_>) -> bool {
-    let agent = header(call, USER_AGENT).unwrap_or_default().to_ascii_lowercase();
-    let names_library = agent.starts_with("nacos-") && !agent.starts_with("nacos-server");
     let has_headers = ["client-version", "client-appname"].into_iter().any(|name| call.headers.contains_key(name));
-    (names_library || has_headers) && call.params.raw("group").is_some()
+    (call.is_from_sdk() || has_headers) && call.params.raw("group").is_some()
 }
 
 /// Returns what a request wants to publish under `key`.

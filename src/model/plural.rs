@@ -21,3 +21,9 @@ pub(crate) fn some_of(all: &[impl Display]) -> String {
         more => format!("{} and {more} more", named.join(", ")),
     }
 }
+
+/// Names the first `most` of `all`, with an ellipsis if there are more. It has no words, so it fits every language.
+pub(crate) fn first_of(all: impl ExactSizeIterator<Item: Display>, most: usize) -> String {
+    let more = if all.len() > most { ", …" } else { "" };
+    all.take(most).map(|one| one.to_string()).collect::<Vec<_>>().join(", ") + more
+}

@@ -127,7 +127,7 @@ impl Zone<'_> {
 
 /// Unlike hickory's parsers, this allows `_` anywhere in a label, as the names of containers have it.
 fn name(text: &str) -> Option<Name> {
-    text.split('.').try_fold(Name::root(), |name, label| name.append_label(label.as_bytes())).ok()
+    Name::from_labels(text.split('.').map(str::as_bytes)).ok()
 }
 
 /// Returns the address that the first label of a target spells in hexadecimal digits.

@@ -125,17 +125,21 @@ fn refuse(app: &App, caller: Caller) -> Denial {
 
 /// Names a refused caller in the log and in the alert, unless they have just done so.
 pub(super) fn report(app: &App, caller: Caller) {
-    let now_ms = app.clock.now_ms();
-    let mut refused = app.callers.refused.lock();
-    let is_recent = |logged_ms: u64| now_ms < logged_ms + LOG_PAUSE_MS;
-    let is_due = !refused.iter().any(|(known, logged_ms)| *known == caller && is_recent(*logged_ms))
-        && refused.iter().filter(|(_, logged_ms)| is_recent(*logged_ms)).count() < MAX_NAMED;
-    if is_due {
-        refused.retain(|(known, _)| *known != caller);
-        refused.insert(0, (caller, now_ms));
-        refused.truncate(MAX_NAMED);
+    if is_due(&mut app.callers.refused.lock(), &caller, app.clock.now_ms()) {
         tracing::warn!("{}", refusal(&[caller]));
     }
+}
+
+/// Whether the log may name `item` now. If so, it becomes the first of those that were `logged`, each with its time.
+pub(in crate::api) fn is_due<T: PartialEq + Clone>(logged: &mut Vec<(T, u64)>, item: &T, now_ms: u64) -> bool {
+    let mut recent = logged.iter().filter(|(_, logged_ms)| now_ms < logged_ms + LOG_PAUSE_MS);
+    if recent.clone().count() >= MAX_NAMED || recent.any(|(known, _)| known == item) {
+        return false;
+    }
+    logged.retain(|(known, _)| known != item);
+    logged.insert(0, (item.clone(), now_ms));
+    logged.truncate(MAX_NAMED);
+    true
 }
 
 /// Ends the alert. A caller that is still refused raises it again.

@@ -14,6 +14,7 @@ use super::shared;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
+use crate::model::plural::first_of;
 use crate::push::listeners::{Identity, Listener};
 
 /// The name of the node alert. Its text names keys of all namespaces.
@@ -96,13 +97,9 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
         now_ms < claim.last_ms + MEMORY_MS && !app.registry.configurations().knows(key)
     });
     claims.values().find(|claim| now_ms >= claim.first_ms + GATHER_MS)?;
-    let mut names: Vec<_> = claims.keys().take(MAX_NAMED).map(Key::to_string).collect();
-    if claims.len() > MAX_NAMED {
-        names.push("…".into());
-    }
     Some(format!(
         "applications have configurations that this node lacks, such as {}; it may have started on the wrong data \
          directory, or lost its volume",
-        names.join(", ")
+        first_of(claims.keys(), MAX_NAMED)
     ))
 }

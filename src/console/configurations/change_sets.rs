@@ -14,6 +14,7 @@ use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, Severity, badge, element_id, number, time};
 use crate::console::words::fill;
 use crate::model::configuration::{ChangeSet, Key, Operation};
+use crate::model::plural::first_of;
 
 pub(super) const PART: &str = "change-sets";
 /// A row of the list names this many keys.
@@ -109,8 +110,7 @@ fn keys(view: &View, set: &ChangeSet) -> Vec<(Key, Operation)> {
 
 fn first_keys(view: &View, set: &ChangeSet) -> String {
     let keys = if set.size() <= MAX_LOOKED_UP { keys(view, set) } else { Vec::new() };
-    let names = keys.iter().take(MAX_NAMED).map(|(key, _)| key.data_id());
-    names.chain((keys.len() > MAX_NAMED).then_some("…")).collect::<Vec<_>>().join(", ")
+    first_of(keys.iter().map(|(key, _)| key.data_id()), MAX_NAMED)
 }
 
 fn link(view: &View, id: u64) -> String {

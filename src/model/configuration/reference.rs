@@ -10,6 +10,7 @@ use std::ops::Range;
 use super::value::{self, MAX_NAME_BYTES};
 use super::{Content, MAX_TEXT_BYTES, detail};
 use crate::model::Metadata;
+use crate::model::plural::first_of;
 
 /// The beginning of every reference. A name and `}` follow.
 pub(crate) const PREFIX: &str = "${nacre.value.";
@@ -125,8 +126,7 @@ impl Flaw {
 }
 
 fn listed(noun: &str, names: &[Box<str>]) -> String {
-    let (plural, more) = (if names.len() > 1 { "s" } else { "" }, if names.len() > MAX_NAMED { ", …" } else { "" });
-    format!("the {noun}{plural} {}{more}", names.get(..MAX_NAMED).unwrap_or(names).join(", "))
+    format!("the {noun}{} {}", if names.len() > 1 { "s" } else { "" }, first_of(names.iter(), MAX_NAMED))
 }
 
 impl fmt::Display for Flaw {

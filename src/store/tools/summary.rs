@@ -1,13 +1,12 @@
 //! Checks a backup, and says what it holds.
 
-use std::fs::File;
 use std::path::Path;
 
 use super::behind::{self, RaftPosition};
 use super::kind::{Counts, count};
 use super::texts::TextCheck;
 use super::{Job, incoming};
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 /// What a backup that would import holds.
 #[derive(Debug, Clone)]
@@ -17,20 +16,22 @@ pub(crate) struct Summary {
     pub(crate) kinds: Counts,
     /// How far its node had applied the Raft log, if that had other members.
     pub(crate) position: Option<RaftPosition>,
+    /// The note of a member that says how far behind its peers it was.
+    pub(crate) behind: Option<String>,
     /// Describes each configuration whose content was already damaged when the backup was made.
     pub(crate) broken: Vec<String>,
 }
 
-/// Reads the backup in `file` as an import would.
+/// Reads the backup in `file`, or on standard input, as an import would.
 ///
 /// # Errors
-/// [`Error::Input`] when the file is damaged or no backup. Other errors say nothing about its content.
-pub(crate) fn summarize(job: &Job<'_>, file: &Path) -> Result<Summary> {
-    File::open(file).map_err(|error| Error::Setup(format!("{} can't be read: {error}", file.display())))?;
+/// [`Error::Input`](crate::error::Error::Input) when the file is missing, damaged or no backup.
+/// Other errors say nothing about its content.
+pub(crate) fn summarize(job: &Job<'_>, file: Option<&Path>) -> Result<Summary> {
     let mut kinds = Counts::new();
     let mut texts = TextCheck::default();
     let mut position = None;
-    let header = incoming::read(job, Some(file), &mut |row, _| {
+    let header = incoming::read(job, file, &mut |row, _| {
         count(&mut kinds, &row);
         texts.take(&row);
         if let Some(found) = behind::raft_position(&row) {
@@ -40,13 +41,7 @@ pub(crate) fn summarize(job: &Job<'_>, file: &Path) -> Result<Summary> {
     })?;
     // A single node that was restored from a member's backup still has that member's position. Only the backups of real
     // members have the note `behind`.
-    if header.as_ref().is_none_or(|header| header.behind.is_none()) {
-        position = None;
-    }
-    Ok(Summary {
-        date_ms: header.and_then(|header| header.date_ms()),
-        kinds,
-        position,
-        broken: texts.broken().collect(),
-    })
+    let date_ms = header.as_ref().and_then(|header| header.date_ms());
+    let behind = header.and_then(|header| header.behind);
+    Ok(Summary { date_ms, kinds, position: behind.as_ref().and(position), behind, broken: texts.broken().collect() })
 }

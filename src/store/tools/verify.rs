@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::texts::TextCheck;
-use super::{Job, incoming, reading};
+use super::{Job, Summary, reading, summarize};
 use crate::error::{Error, Result, one_line};
 use crate::model::plural::counted;
 use crate::os::rights::Account;
@@ -130,19 +130,15 @@ fn is_user_of_node(dir: &Path) -> bool {
 
 fn verify_backup(job: &Job<'_>) -> Result<Verdict> {
     let file = Some(&*job.dir).filter(|path| path.as_os_str() != "-");
-    let (mut rows, mut texts) = (0, TextCheck::default());
-    let read = incoming::read(job, file, &mut |row, _| {
-        rows += 1;
-        texts.take(&row);
-        Ok(())
-    });
-    let (rows, damage, header) = match read {
-        Ok(header) => (rows, texts.broken().take(MAX_PLACES).collect(), header),
+    let (rows, damage, behind) = match summarize(job, file) {
+        Ok(Summary { kinds, broken, behind, .. }) => {
+            (kinds.values().sum(), broken.into_iter().take(MAX_PLACES).collect(), behind)
+        }
         Err(error @ Error::Refused(_)) => return Err(error),
         // An import takes all rows or none.
         Err(error) => (0, vec![one_line(error.message())], None),
     };
-    let behind = header.and_then(|header| header.behind).as_deref().map(one_line);
+    let behind = behind.as_deref().map(one_line);
     Ok(Verdict {
         dir: job.dir.clone(),
         sound: damage.is_empty(),
