@@ -86,6 +86,12 @@ pub(crate) fn steers(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// Returns the first characters of `text`, and an ellipsis if there are more.
+pub(crate) fn shortened(text: &str, max_chars: usize) -> [&str; 2] {
+    let start = text.char_indices().nth(max_chars).and_then(|(end, _)| text.get(..end));
+    start.map_or([text, ""], |start| [start, "…"])
+}
+
 /// Escapes the characters of a text that [`steers`] finds, for example a line break as `\n`. Every text that comes from a
 /// client or a file must pass this function before it is logged or shown. Otherwise such a text could forge lines of a
 /// log, or send commands to a terminal.
@@ -99,6 +105,15 @@ pub(crate) fn one_line(text: &str) -> String {
         }
     }
     line
+}
+
+/// JSON itself only escapes the first 32 characters. All others that steer can only occur within its strings.
+pub(crate) fn escaped_json(json: &str) -> String {
+    let mut safe = String::with_capacity(json.len());
+    for c in json.chars() {
+        if steers(c) && c != '\n' { safe += &format!("\\u{:04x}", u32::from(c)) } else { safe.push(c) }
+    }
+    safe
 }
 
 /// Returns `text` in single quotes, which a shell reads as one argument without interpreting any character.

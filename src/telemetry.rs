@@ -99,7 +99,7 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logging> {
         losses.push(Losses::new("the log files", lost));
         (files, file_queue) = (Some(thread), Some(queue));
     }
-    let style = Style { format: settings.format, colours: crate::os::process::shows_colours(&io::stderr()) };
+    let style = Style { format: settings.format, colours: crate::os::process::shows_colours(io::stderr()) };
     let (subscriber, levels) = subscriber(&settings.filter, style, console, file_queue.clone(), &limiter)?;
     tracing::subscriber::set_global_default(subscriber)
         .map_err(|_| Error::Setup("logging has already been started".to_owned()))?;

@@ -22,7 +22,7 @@ use crate::os::rights::{WithMode, check_writable};
 use crate::os::sync::{if_supported, sync_file, sync_folder};
 use crate::store::budget::DiskBudget;
 use crate::store::datadir::layout::BACKUP_SERIES;
-use crate::store::tools::{Bytes, check_importable};
+use crate::store::tools::{HumanBytes, check_importable};
 
 /// The name of an unfinished backup is its own between these two texts.
 const UNFINISHED: (&str, &str) = (".", ".unfinished");
@@ -344,14 +344,16 @@ impl<'a> Rounds<'a> {
             return Ok(());
         }
         let idle = match self.idle.iter().max_by_key(|other| other.bytes) {
-            Some(other) => format!(" (the series {} takes {}, and is not continued)", other.id, Bytes(other.bytes)),
+            Some(other) => {
+                format!(" (the series {} takes {}, and is not continued)", other.id, HumanBytes(other.bytes))
+            }
             None => String::new(),
         };
         Err(io::Error::other(format!(
             "no space left: it needs {}, but {what} {}; lower nacre.backup.keep, remove old backups{idle}, or give them a \
              larger disk",
-            Bytes(bytes),
-            Bytes(left)
+            HumanBytes(bytes),
+            HumanBytes(left)
         )))
     }
 

@@ -15,8 +15,6 @@ mod server;
 mod sources;
 mod wait;
 
-use std::io;
-
 use serde_json::json;
 
 use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags, WaitFlags};
@@ -40,7 +38,7 @@ const NAMES_SHOWN: usize = 20;
 /// # Errors
 /// The flags or the source are wrong, a key is refused, or the server can't be used.
 pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
-    let mut screen = Screen::new(flags.json, flags.has_colours(crate::os::process::shows_colours(&io::stdout())));
+    let mut screen = Screen::new(flags.json, flags.has_colours());
     let options = Options { diffs: !flags.no_texts, ..Options::default() };
     match &flags.command {
         ConfigsCommand::Get { name, filled } => get::run(flags, name, *filled),

@@ -12,10 +12,9 @@ use std::time::Duration;
 use jiff::ZonedDateTime;
 
 use crate::cli::journal::flags::JournalFlags;
-use crate::cli::terminal::escaped_json;
 use crate::cli::time;
 use crate::client::namespaces::Namespaces;
-use crate::error::{Error, Result, one_line};
+use crate::error::{Error, Result, escaped_json, one_line};
 use crate::journal::{Filter, MAX_PAGE, Past};
 use crate::model::address::with_port;
 use crate::model::journal::{Entry, Kind};

@@ -295,5 +295,5 @@ fn max_downtime_ms(home: Option<&Path>, dir: &Path) -> u64 {
 
 fn json_of(found: &impl serde::Serialize) -> Result<String> {
     let json = serde_json::to_string_pretty(found).map_err(|error| Error::Storage(error.to_string()))?;
-    Ok(super::terminal::escaped_json(&json) + "\n")
+    Ok(crate::error::escaped_json(&json) + "\n")
 }

@@ -5,16 +5,18 @@
 
 use std::io::{self, Write as _};
 
+use comfy_table::presets::NOTHING;
+use comfy_table::{ColumnConstraint, Row, Table, Width};
 use serde::Serialize;
-use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use crate::error::{Error, Result, in_shell, one_line, steers};
+use crate::error::{Error, Result, escaped_json, in_shell, one_line};
+use crate::os::clock::local_time;
 
-const WIDTH: usize = 100;
+const WIDTH: u16 = 100;
 /// The space between two columns.
-const GAP: usize = 2;
+const GAP: u16 = 2;
 /// A table that is too wide cuts its later columns down to this width before it touches the names in its first one.
-const SHORT_CELL: usize = 24;
+const SHORT_CELL: u16 = 24;
 
 /// Escapes a text of several lines, but keeps its tabs and line ends.
 pub(super) fn escaped_lines(text: &str) -> String {
@@ -54,15 +56,6 @@ pub(super) fn json(value: &impl Serialize) -> String {
     escaped_json(&serde_json::to_string_pretty(value).unwrap_or_default()) + "\n"
 }
 
-/// JSON itself only escapes the first 32 characters. All others that steer can only occur within its strings.
-pub(super) fn escaped_json(json: &str) -> String {
-    let mut safe = String::with_capacity(json.len());
-    for c in json.chars() {
-        if steers(c) && c != '\n' { safe += &format!("\\u{:04x}", u32::from(c)) } else { safe.push(c) }
-    }
-    safe
-}
-
 /// Returns a name as one argument of a command that the user may paste into a shell.
 pub(super) fn argument(name: &str) -> String {
     let is_plain = name.chars().all(|c| c.is_alphanumeric() || ".-_:@".contains(c));
@@ -71,93 +64,65 @@ pub(super) fn argument(name: &str) -> String {
 
 /// Formats a Unix time in ms in the zone of this machine.
 pub(super) fn time(ms: u64) -> String {
-    let time = jiff::Timestamp::from_millisecond(ms.cast_signed()).unwrap_or_default();
-    time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string()
+    local_time(ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
-/// Returns a table with one line for each row. A cell that doesn't fit loses its middle.
+/// Returns a table with one line for each row. A cell that doesn't fit loses its end.
 pub(super) fn table<const N: usize>(heads: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
-    let rows = [heads.map(str::to_owned)].into_iter().chain(rows);
-    let rows: Vec<_> = rows.map(|cells| cells.map(|cell| one_line(&cell))).collect();
-    let mut widths = [0; N];
-    for cells in &rows {
-        widths.iter_mut().zip(cells).for_each(|(most, cell)| *most = width(cell).clamp(*most, WIDTH));
+    let mut table = Table::new();
+    // No cell has this delimiter, so a cell is cut where its column ends, and not at the end of a word.
+    table.set_delimiter('\n').set_truncation_indicator("…");
+    for cells in [heads.map(str::to_owned)].into_iter().chain(rows) {
+        let mut row = Row::from(cells.map(|cell| one_line(&cell)));
+        row.max_height(1);
+        table.add_row(row);
     }
-    while widths.iter().sum::<usize>() + GAP * (N - 1) > WIDTH {
+    let mut widths: Vec<u16> = table.column_max_content_widths().iter().map(|width| WIDTH.min(*width)).collect();
+    while widths.iter().map(|width| width + GAP).sum::<u16>() > WIDTH + GAP {
         let spares_first = widths.iter().skip(1).any(|width| *width > SHORT_CELL);
         widths.iter_mut().skip(spares_first.into()).max().into_iter().for_each(|widest| *widest -= 1);
     }
-    let mut text = String::new();
-    for cells in &rows {
-        let line: String = cells.iter().zip(widths).map(|(cell, most)| padded(&cut(cell, most), most + GAP)).collect();
-        text.extend([line.trim_end(), "\n"]);
+    drawn(table, &widths)
+}
+
+/// Draws a table without borders, whose columns have these widths.
+fn drawn(mut table: Table, widths: &[u16]) -> String {
+    for (column, width) in table.load_style(NOTHING).column_iter_mut().zip(widths) {
+        column.set_padding((0, GAP)).set_constraint(ColumnConstraint::Absolute(Width::Fixed(width + GAP)));
     }
-    text
+    table.trim_fmt() + "\n"
 }
 
 /// Returns labels with their values beside them. Each value begins a line, and a long one continues below.
 pub(super) fn facts(all: &[(&str, Vec<String>)]) -> String {
-    let indent = all.iter().map(|(label, _)| label.len() + GAP).max().unwrap_or_default();
+    let indent = all.iter().map(|(label, _)| label.len() as u16 + GAP).max().unwrap_or_default();
     let mut text = String::new();
     for (label, values) in all {
-        let lines = values.iter().flat_map(|value| wrapped(value, WIDTH - indent));
-        for (number, line) in lines.enumerate() {
-            text.extend([&padded(if number == 0 { label } else { "" }, indent), &line, "\n"]);
+        let lines: String = values.iter().map(|value| wrapped(value, WIDTH - indent)).collect();
+        for (number, line) in lines.lines().enumerate() {
+            text += &format!("{:1$}{line}\n", if number == 0 { label } else { "" }, indent.into());
         }
     }
     text
 }
 
 pub(super) fn sentence(text: &str) -> String {
-    wrapped(text, WIDTH).join("\n") + "\n"
+    wrapped(text, WIDTH)
 }
 
-/// Breaks a text into lines between its words, and indents all but the first.
-fn wrapped(text: &str, most: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in one_line(text).split(' ') {
-        match lines.last_mut() {
-            Some(line) if width(line) + 1 + width(word) <= most => line.extend([" ", word]),
-            Some(_) => lines.push(padded("", GAP) + &cut(word, most - GAP)),
-            None => lines.push(cut(word, most)),
-        }
-    }
-    lines
-}
-
-/// Returns the number of columns that a text takes. Terminals disagree on sequences of emoji, so this is an upper bound.
-fn width(text: &str) -> usize {
-    text.width().max(text.chars().filter_map(|c| c.width()).sum())
-}
-
-fn padded(text: &str, columns: usize) -> String {
-    text.to_owned() + &" ".repeat(columns.saturating_sub(width(text)))
-}
-
-/// Replaces the middle of a text by an ellipsis if it is too wide. Long names often share their beginning.
-fn cut(text: &str, most: usize) -> String {
-    if width(text) <= most {
-        return text.to_owned();
-    }
-    let (mut start, mut end, mut rest) = (String::new(), String::new(), text.chars());
-    // Some characters have no width, so their number is limited too.
-    for turn in 0..2 * most {
-        let longer = match if turn % 2 == 0 { rest.next() } else { rest.next_back() } {
-            Some(c) if turn % 2 == 0 => (format!("{start}{c}"), end.clone()),
-            Some(c) => (start.clone(), format!("{c}{end}")),
-            None => break,
-        };
-        if width(&longer.0) + 1 + width(&longer.1) > most {
-            break;
-        }
-        (start, end) = longer;
-    }
-    format!("{start}…{end}")
+/// Breaks a text into lines between its words, and indents all but the first by [`GAP`].
+fn wrapped(text: &str, most: u16) -> String {
+    let mut table = Table::new();
+    table.add_row([one_line(text)]);
+    drawn(table, &[most - GAP]).trim_end().replace('\n', "\n  ") + "\n"
 }
 
 #[cfg(test)]
 mod tests {
+    use unicode_width::UnicodeWidthStr as _;
+
     use super::*;
+    use crate::error::steers;
 
     #[test]
     fn columns_are_aligned_by_their_width_on_the_screen() {
@@ -166,11 +131,11 @@ mod tests {
     }
 
     #[test]
-    fn the_first_column_is_cut_last_and_keeps_both_ends() {
+    fn the_first_column_is_cut_last() {
         let row = |name: usize| [format!("a{}z", "-".repeat(name)), "x".repeat(200)];
         assert!(table(["", ""], [row(60)]).contains(&row(60)[0]));
         let text = table(["", ""], [row(200)]);
-        assert!(text.starts_with("\na--") && text.contains("-…-") && text.contains("-z  xx"), "{text}");
+        assert!(text.starts_with("\na--") && text.contains("-…  xx") && text.ends_with("x…\n"), "{text}");
     }
 
     #[test]
@@ -183,7 +148,7 @@ mod tests {
             let all =
                 [table(["A", "B", "C"], [[any(), any(), any()]]), facts(&[("Label", vec![any()])]), sentence(&name)];
             for line in all.concat().lines() {
-                assert!(line.width() <= WIDTH && !line.contains(steers), "{line:?}");
+                assert!(line.width() <= WIDTH.into() && !line.contains(steers), "{line:?}");
             }
             assert!(!json(&name).trim_end().contains(steers));
             assert_eq!(serde_json::from_str::<String>(&json(&name)).unwrap(), name);

@@ -1,10 +1,10 @@
 //! Reads and prints the times that `--at` and similar flags take. A time without a zone is in that of this machine.
 
 use jiff::civil::{DateTime, Time};
-use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, ZonedDateTime};
 
 use crate::error::{Error, Result};
+use crate::os::clock::local_time;
 
 /// A number counts as Unix ms from here on, and as Unix seconds from a thousandth of it. Smaller ones are mistakes.
 const LEAST_UNIX_MS: i64 = 100_000_000_000;
@@ -43,12 +43,13 @@ fn timestamp(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
 
 /// Formats a Unix time in ms, so that `--at` takes it.
 pub(super) fn shown(ms: u64) -> String {
-    let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
-    time.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
+    local_time(ms).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }
 
 #[cfg(test)]
 mod tests {
+    use jiff::tz::TimeZone;
+
     use super::*;
 
     #[test]

@@ -16,8 +16,7 @@ use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
 use crate::auth::access::{READ, WRITE};
-use crate::model::address::{ip_in, is_same};
-use crate::wire::inventory::Maintenance;
+use crate::model::address::{ip_in, names};
 
 /// Returns true if `text` is an IP address, with or without a port.
 pub(super) fn is_address(text: &str) -> bool {
@@ -60,7 +59,7 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
                 (table(heads, rows)) footer { (footer) }
             }
         }
-        (maintenances::card(view, |one| is_at(one, address)))
+        (maintenances::card(view, |one| names(address, &one.ip, one.port)))
         (journal::at_address(view, address, found.is_empty()))
         p { a href=(view.href("clients", &[("filter", address)])) { (words.clients_there) } }
         (configurations::contents::offer(view, address))
@@ -69,17 +68,10 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
     Content::new(title, main)
 }
 
-/// Whether `address` names a maintenance, either as `ip` or as `ip:port`.
-fn is_at(maintenance: &Maintenance, address: &str) -> bool {
-    let is_with_port =
-        |(host, port): (&str, &str)| port.parse().is_ok_and(|port| maintenance.endpoint().covers(host, port));
-    is_same(address, &maintenance.ip) || address.rsplit_once(':').is_some_and(is_with_port)
-}
-
 fn row(view: &View, service: &Service, slot: &Slot, has_actions: bool) -> Markup {
     let key = service.key();
     let (words, instance, port) = (view.words, slot.shown(), slot.port().to_string());
-    let toggle = online::Toggle::new(view, key, online::count_usable(service), slot, &instance);
+    let toggle = online::Toggle::new(view, key, service.count_usable(|_| true), slot, &instance);
     let may_write = has_actions && view.may_for(WRITE, key);
     let kind = if slot.is_ephemeral() { "ephemeral" } else { "persistent" };
     html! {

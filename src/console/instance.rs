@@ -99,7 +99,7 @@ fn state(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Ma
                 h2 { (words.instance) }
                 @if view.may_write() { div.end {
                     (online::form(words))
-                    (online::Toggle::new(view, service.key(), online::count_usable(service), slot, instance).button(words))
+                    (online::Toggle::new(view, service.key(), service.count_usable(|_| true), slot, instance).button(words))
                     (edits::button(view, slot, instance))
                 } }
             }

@@ -12,7 +12,6 @@ use super::form::{Dialog, field};
 use super::view::View;
 use super::words::Words;
 use crate::api::instances::lists::Slot;
-use crate::api::services::Service;
 use crate::model::maintenance::MAX_REASON_CHARS;
 use crate::model::{Instance, ServiceKey};
 
@@ -31,13 +30,8 @@ pub(super) struct Toggle {
     serves: Option<usize>,
 }
 
-/// Returns the number of instances to which clients would send requests.
-pub(super) fn count_usable(service: &Service) -> usize {
-    service.slots().iter().filter(|slot| slot.is_usable()).count()
-}
-
 impl Toggle {
-    /// `usable` is the result of [`count_usable`].
+    /// `usable` is the number of usable instances in the service.
     pub(super) fn new(view: &View, key: &ServiceKey, usable: usize, slot: &Slot, instance: &Instance) -> Self {
         let port = slot.port().to_string();
         let identity = [

@@ -5,20 +5,14 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::error::escaped_json;
 pub(super) use crate::error::in_shell;
 
 const ENCODED_IN_URLS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Returns `text` in double quotes, with escapes that Java, Go, Python, JavaScript and YAML all understand.
 pub(super) fn quoted(text: &str) -> String {
-    let escape = |c: char| match c {
-        '"' | '\\' | '\n' | '\r' => c.escape_default().to_string(),
-        _ if crate::error::steers(c) => {
-            format!("\\u{:04x}", u32::from(c))
-        }
-        _ => c.to_string(),
-    };
-    format!("\"{}\"", text.chars().map(escape).collect::<String>())
+    escaped_json(&serde_json::Value::from(text).to_string())
 }
 
 /// Returns `text` as a part of a URL or a form.

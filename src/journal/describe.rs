@@ -15,7 +15,7 @@ use super::detail::Detail;
 use super::look::Place;
 use crate::commit::feed::Deed;
 use crate::model::account::outsider::Outsider;
-use crate::model::address::{ip_text, with_port};
+use crate::model::address::with_port;
 use crate::model::configuration::{Operation, Record, RecordKey, Signature};
 use crate::model::journal::{Action, Entry, Kind, Subject, Why, maintenance_detail};
 use crate::model::labels::Labels;
@@ -25,6 +25,7 @@ use crate::model::restart::RestoreReport;
 use crate::model::settings::{Setting, SettingKey, Switches};
 use crate::model::transition::{Difference, Effect, Transition};
 use crate::model::{ClusterSettings, HealthChecker, Metadata, Row, Selector, ServiceKey, ServiceSettings, release};
+use crate::os::clock::timestamp;
 use crate::registry::Registry;
 
 /// The topic of the memos that hold the summaries.
@@ -53,10 +54,7 @@ pub(super) fn start(at_ms: u64, restored: &RestoreReport, registry: &Registry) -
 
 /// Formats a Unix time in ms for a detail, whose readers may be in any zone.
 fn utc(ms: u64) -> String {
-    jiff::Timestamp::from_millisecond(ms.cast_signed())
-        .unwrap_or_default()
-        .strftime("%Y-%m-%d %H:%M:%S UTC")
-        .to_string()
+    timestamp(ms).strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 pub(super) fn trouble(at_ms: u64, name: &str, detail: String) -> Entry {
@@ -79,7 +77,7 @@ pub(super) fn entry(at_ms: u64, deed: &Deed, subject: Subject, action: Action) -
     let author = deed.author.as_ref();
     let time_ms = author.filter(|_| deed.is_agreed).map_or(at_ms, Signature::time_ms);
     let user = author.and_then(|author| author.user.as_deref()).map(str::to_owned);
-    let address = author.map(|author| ip_text(author.address));
+    let address = author.map(|author| author.address.to_string());
     Entry { cause: Some(deed.cause), user, address, ..Entry::new(time_ms, subject, action) }
 }
 

@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use crate::error::shortened;
+
 /// A detail is cut off after this many characters, and each value in it after a quarter of them.
 const MAX_CHARS: usize = 400;
 /// Fields with these names are said to have changed, but their values are not shown.
@@ -52,12 +54,6 @@ impl Detail {
     pub(super) fn finish(self) -> String {
         if self.0.len() <= MAX_CHARS { self.0 } else { shortened(&self.0, MAX_CHARS).concat() }
     }
-}
-
-/// Returns the first characters of `text`, and an ellipsis if there are more.
-fn shortened(text: &str, max_chars: usize) -> [&str; 2] {
-    let start = text.char_indices().nth(max_chars).and_then(|(end, _)| text.get(..end));
-    start.map_or([text, ""], |start| [start, "…"])
 }
 
 #[cfg(test)]

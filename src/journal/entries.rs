@@ -403,7 +403,7 @@ impl Database {
             && let Some(row) = rows.next()?
         {
             let (host, port) = text(row, 2)?.rsplit_once(':').unwrap_or_default();
-            if port.parse().is_ok_and(|port| address::names(typed, host, port))
+            if port.parse().is_ok_and(|port: i32| address::names(typed, host, port))
                 && search.wants(self, row.get(1)?)?
                 && search.shows(self, row.get(1)?, row.get(0)?)?
             {

@@ -68,10 +68,12 @@ pub(crate) fn ip_in(typed: &str) -> Option<IpAddr> {
     ip_of(typed).or_else(|| ip_of(typed.rsplit_once(':')?.0))
 }
 
-/// Whether `typed`, which is `ip` or `ip:port` in any spelling, stands for the instance at `host` and `port`.
-pub(crate) fn names(typed: &str, host: &str, port: i32) -> bool {
-    let is_with_port = |(its_host, its_port): (&str, &str)| its_port.parse() == Ok(port) && is_same(its_host, host);
-    is_same(typed, host) || typed.rsplit_once(':').is_some_and(is_with_port)
+/// Whether `typed`, which is `ip` or `ip:port` in any spelling, stands for `host` and `port`. Without a `port`, any will do.
+pub(crate) fn names(typed: &str, host: &str, port: impl Into<Option<i32>>) -> bool {
+    let port = port.into();
+    let is_port = |text: &str| text.parse().is_ok_and(|typed: i32| port.is_none_or(|port| port == typed));
+    is_same(typed, host)
+        || typed.rsplit_once(':').is_some_and(|(its_host, its_port)| is_port(its_port) && is_same(its_host, host))
 }
 
 /// Whether two texts are spellings of the same host.
@@ -88,30 +90,12 @@ pub(crate) fn with_port(host: &str, port: i32) -> String {
     text
 }
 
-/// Prints an IP address. For IPv4, this takes a third of the instructions of `to_string`.
-pub(crate) fn ip_text(ip: IpAddr) -> String {
-    let IpAddr::V4(ip) = ip else { return ip.to_string() };
-    let mut text = String::with_capacity("255.255.255.255.".len());
-    for octet in ip.octets() {
-        for unit in [100, 10, 1] {
-            if octet >= unit || unit == 1 {
-                text.push(char::from(b'0' + octet / unit % 10));
-            }
-        }
-        text.push('.');
-    }
-    text.pop();
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn addresses_are_printed_as_usual() {
-        let all = (0..=255).map(|octet| IpAddr::from([octet, 0, 255 - octet, octet]));
-        all.chain([Ipv6Addr::LOCALHOST.into()]).for_each(|ip| assert_eq!(ip_text(ip), ip.to_string()));
         assert_eq!([with_port("a", -1), with_port("[::1]", 80), with_port("::1", 8)], ["a:-1", "[::1]:80", "[::1]:8"]);
     }
 

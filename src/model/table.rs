@@ -1,5 +1,8 @@
 //! Formats the tables of numbers that commands print.
 
+use comfy_table::presets::NOTHING;
+use comfy_table::{CellAlignment, LineStyle};
+
 /// A table whose first column is text and whose other columns are numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Table {
@@ -42,22 +45,16 @@ impl Table {
 
     /// Returns the table as text with aligned columns, for a terminal.
     pub(crate) fn text(&self) -> String {
-        let lines = || [&self.head].into_iter().chain(&self.rows);
-        let width = |column: usize| {
-            lines().filter_map(|cells| cells.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0)
-        };
-        let widths: Vec<usize> = (0..self.head.len()).map(width).collect();
-        let mut text = String::new();
-        for (index, cells) in lines().enumerate() {
-            for (column, (cell, width)) in cells.iter().zip(&widths).enumerate() {
-                text += &if column == 0 { format!("{cell:<width$}") } else { format!("  {cell:>width$}") };
-            }
-            text.push('\n');
-            if index == 0 {
-                text += &format!("{}\n", "-".repeat(widths.iter().map(|width| width + 2).sum::<usize>() - 2));
-            }
+        let mut table = comfy_table::Table::new();
+        table
+            .load_style(NOTHING.header_separator(LineStyle::none().fill('-')))
+            .set_header(&self.head)
+            .add_rows(&self.rows);
+        for (index, column) in table.column_iter_mut().enumerate() {
+            column.set_padding(if index == 0 { (0, 0) } else { (2, 0) });
+            column.set_cell_alignment(if index == 0 { CellAlignment::Left } else { CellAlignment::Right });
         }
-        text
+        table.trim_fmt() + "\n"
     }
 }
 

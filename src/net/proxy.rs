@@ -5,7 +5,7 @@
 //! about access, believes less.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -16,6 +16,7 @@ use tokio::io::{self, AsyncReadExt};
 use tokio::net::TcpStream;
 
 use crate::model::address::{ip_of, is_within};
+use crate::os::network::Interfaces;
 
 #[cfg(test)]
 mod tests;
@@ -68,6 +69,7 @@ pub(crate) struct Proxies {
     networks: RwLock<Arc<[IpNet]>>,
     /// Whether the log has named a proxy that is not among them.
     has_warned: AtomicBool,
+    interfaces: Interfaces,
 }
 
 impl Proxies {
@@ -218,7 +220,8 @@ impl Origin {
     pub(crate) fn note_reported(&self, reported: IpAddr) {
         let from = self.socket.ip().to_canonical();
         // A client on this machine connects from the loopback address, and reports that of a network interface.
-        let is_local = || from.is_loopback() && !reported.is_loopback() && UdpSocket::bind((reported, 0)).is_ok();
+        let is_local =
+            || from.is_loopback() && !reported.is_loopback() && self.proxies.interfaces.addresses().contains(&reported);
         if let Some(trust) = &self.trust {
             trust.claims.lock().reported.get_or_insert(reported);
         } else if reported != from && !self.proxies.has_warned.load(Ordering::Relaxed) && !is_local() {

@@ -13,7 +13,7 @@ const INTERFACES_AGE: Duration = Duration::from_millis(250);
 
 /// The addresses of this machine's network interfaces, for a caller that asks too often to read them each time. Binding a
 /// socket would be no test, because a machine may allow that for any address.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Interfaces(Mutex<Option<(Instant, Arc<[IpAddr]>)>>);
 
 impl Interfaces {

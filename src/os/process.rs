@@ -1,11 +1,14 @@
 //! Deals with this process, its parent and its children, and reads what Linux says about processes and the machine.
 
 use std::fs;
-use std::io::{self, IsTerminal};
+use std::io;
 #[cfg(unix)]
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use anstream::stream::RawStream;
+use anstream::{AutoStream, ColorChoice};
 
 /// Whether the system has `sh`, and signals that a process can send to others.
 pub(crate) const CONTROLS_PROCESSES: bool = cfg!(unix);
@@ -119,16 +122,9 @@ pub(crate) fn has_piped_input() -> bool {
     }
 }
 
-/// Whether `output` is a terminal that shows colours. A console of Windows has to be told to do that.
-pub(crate) fn shows_colours(output: &impl IsTerminal) -> bool {
-    cfg_select! {
-        unix => output.is_terminal(),
-        windows => {
-            use winapi_util::console::Console;
-            let console = || Console::stdout().or_else(|_| Console::stderr());
-            output.is_terminal() && console().and_then(|mut one| one.set_virtual_terminal_processing(true)).is_ok()
-        }
-    }
+/// Whether `output` gets colours, by its kind and by variables such as `NO_COLOR`.
+pub(crate) fn shows_colours(output: impl RawStream) -> bool {
+    AutoStream::auto(output).current_choice() == ColorChoice::AlwaysAnsi
 }
 
 /// Tries to let this process open `wanted` files, and returns its limit then.

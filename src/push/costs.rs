@@ -4,9 +4,10 @@
 //! The measured times are summed up for 15 s. Such a period begins at second 0, 15, 30 or 45 of each minute. The
 //! metrics show the last full period.
 
-use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
+
+use crate::os::clock::timestamp;
 
 /// Length of a measuring period in ms. For each period, the node computes the average and the longest time that
 /// subscribers took to acknowledge a datagram.
@@ -71,8 +72,7 @@ impl Periods {
 
 /// Returns the date at `wall_ms` (Unix ms) in the time zone `zone`.
 pub(crate) fn date(wall_ms: u64, zone: &TimeZone) -> Date {
-    let at = i64::try_from(wall_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    at.unwrap_or_default().to_zoned_datetime(zone.clone()).date()
+    timestamp(wall_ms).to_zoned_datetime(zone.clone()).date()
 }
 
 #[cfg(test)]
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn days_begin_at_local_midnight() {
         let of = |text: &str, zone: &TimeZone| {
-            let at: Timestamp = text.parse().unwrap();
+            let at: jiff::Timestamp = text.parse().unwrap();
             date(at.as_millisecond().cast_unsigned(), zone).to_string()
         };
         let kolkata = TimeZone::fixed(jiff::tz::Offset::from_seconds(19_800).unwrap());

@@ -5,8 +5,11 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::Path;
 
+use hyper::http::uri::Authority;
+
 use super::{properties, value};
 use crate::error::{Error, Result};
+use crate::model::address::with_port;
 
 /// The port of a member whose address has no port.
 const DEFAULT_PORT: u16 = 8848;
@@ -27,19 +30,14 @@ impl Member {
     /// `?raft_port=...`, which is ignored.
     fn parse(text: &str) -> Result<Self, String> {
         let address = text.split('?').next().unwrap_or_default().trim();
-        let ipv6 = |host: &str| host.parse::<Ipv6Addr>().ok().map(|host| host.to_string());
-        let (host, port) = match address.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            Some((host, port)) => (ipv6(host), port),
-            None if address.parse::<Ipv6Addr>().is_ok() => (ipv6(address), ""),
-            None => {
-                let (host, port) = address.split_at(address.find(':').unwrap_or(address.len()));
-                (value::host(host).ok(), port)
-            }
+        // An IPv6 address without brackets is no authority, and has no port.
+        let authority = address.parse::<Authority>();
+        let host = authority.as_ref().map_or(address, Authority::host);
+        let port = match address.strip_prefix(host) {
+            Some("") => Some(DEFAULT_PORT),
+            rest => rest.and_then(|rest| value::whole(1, u16::MAX.into())(rest.strip_prefix(':')?).ok()),
         };
-        let port = match port.strip_prefix(':') {
-            Some(port) => value::whole(1, u16::MAX.into())(port).ok(),
-            None => port.is_empty().then_some(DEFAULT_PORT),
-        };
+        let host = value::host(host).ok().map(|host| host.parse::<Ipv6Addr>().map_or(host, |ip| ip.to_string()));
         let member = host.zip(port).map(|(host, port)| Self { host, port });
         member.ok_or_else(|| "host:port, such as 192.168.16.101:8848 or [2001:db8::1]:8848".to_owned())
     }
@@ -57,11 +55,7 @@ impl Member {
 
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.host.contains(':') {
-            write!(f, "[{}]:{}", self.host, self.port)
-        } else {
-            write!(f, "{}:{}", self.host, self.port)
-        }
+        f.write_str(&with_port(&self.host, self.port.into()))
     }
 }
 

@@ -6,9 +6,10 @@
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
+use url::Url;
 
-use crate::error::{one_line, without_passwords};
-use crate::model::address::is_host_name;
+use crate::error::{one_line, shortened, without_passwords};
+use crate::model::address::{bare, is_host_name};
 
 /// If the value of a property is invalid, the error message shows at most this many characters of it.
 const SHOWN_CHARS: usize = 120;
@@ -85,7 +86,7 @@ pub(super) fn bind(text: &str) -> Result<Option<IpAddr>, String> {
     match text {
         "" | "*" => Ok(None),
         "localhost" => Ok(Some([127, 0, 0, 1].into())),
-        _ => without_brackets(text)
+        _ => bare(text)
             .parse()
             .map(Some)
             .map_err(|_| "an IP address of this machine, localhost, or * for all addresses".to_owned()),
@@ -106,15 +107,11 @@ pub(super) fn bind_with_port(text: &str) -> Result<(Option<IpAddr>, u16), String
 
 /// Accepts an IP address or a host name, without a port. Returns an IPv6 address without brackets.
 pub(super) fn host(text: &str) -> Result<String, String> {
-    if is_host_name(text) || without_brackets(text).parse::<IpAddr>().is_ok() {
-        Ok(without_brackets(text).to_owned())
+    if is_host_name(text) || bare(text).parse::<IpAddr>().is_ok() {
+        Ok(bare(text).to_owned())
     } else {
         Err("an IP address or a host name, without a port".to_owned())
     }
-}
-
-fn without_brackets(text: &str) -> &str {
-    text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text)
 }
 
 /// Accepts the context path, the prefix of all paths of the HTTP API. Returns it with a slash in front and without one
@@ -145,11 +142,10 @@ pub(super) fn target(text: &str) -> Result<String, String> {
 
 /// Accepts a list of origins (websites) such as `https://console.example:8443`, with commas between, or `*` for all.
 pub(super) fn origins(text: &str) -> Result<Vec<String>, String> {
-    let is_legal = |c: char| c.is_ascii_alphanumeric() || "-._:[]".contains(c);
     let origin = |part: &str| {
-        let host = part.strip_prefix("http://").or_else(|| part.strip_prefix("https://"));
-        let host = host.filter(|host| !host.is_empty() && host.chars().all(is_legal));
-        host.map(|_| part.to_ascii_lowercase())
+        let url = Url::parse(part).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && url.path() == "/");
+        url.map(|url| url.origin().ascii_serialization())
+            .filter(|origin| !origin.contains('*'))
             .ok_or_else(|| "* or origins such as https://console.example:8443 with commas between".to_owned())
     };
     if text == "*" { Ok(vec!["*".to_owned()]) } else { parts(text).map(origin).collect() }
@@ -205,8 +201,6 @@ fn is_of_name(c: char) -> bool {
 /// Returns the beginning of a text in a form that is safe to show on one line. For example, a line break becomes `\n`.
 pub(super) fn shown(text: &str) -> String {
     let text = &without_passwords(text);
-    match text.char_indices().nth(SHOWN_CHARS) {
-        Some((end, _)) => one_line(text.split_at(end).0) + "...",
-        None => one_line(text),
-    }
+    let [start, ellipsis] = shortened(text, SHOWN_CHARS);
+    one_line(start) + if ellipsis.is_empty() { "" } else { "..." }
 }

@@ -29,10 +29,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use jiff::Timestamp;
+use walkdir::WalkDir;
 
 use super::StoreError;
 use crate::error::with_remedy;
+use crate::os::clock::timestamp;
 use crate::os::names;
 use crate::os::rights::{self, WithMode};
 use crate::os::sync::{sync_file, sync_folder};
@@ -250,17 +251,11 @@ pub(crate) fn replace_file<T>(path: &Path, write: impl FnOnce(&mut File) -> io::
 
 /// Formats a Unix time in milliseconds for use in a file name, such as `20260921T141320Z`.
 pub(crate) fn utc(wall_ms: u64) -> String {
-    i64::try_from(wall_ms)
-        .ok()
-        .and_then(|ms| Timestamp::from_millisecond(ms).ok())
-        .map_or_else(|| wall_ms.to_string(), |at| at.strftime("%Y%m%dT%H%M%SZ").to_string())
+    timestamp(wall_ms).strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
 /// Adds up the `size` of a file, or of all files below a folder. Links are not followed, and a missing file counts 0.
 pub(super) fn sum_of_files(path: &Path, size: fn(&fs::Metadata) -> u64) -> u64 {
-    let Ok(found) = fs::symlink_metadata(path) else { return 0 };
-    if !found.is_dir() {
-        return size(&found);
-    }
-    fs::read_dir(path).into_iter().flatten().flatten().map(|entry| sum_of_files(&entry.path(), size)).sum()
+    let all = WalkDir::new(path).follow_root_links(false).into_iter().filter_map(|entry| entry.ok()?.metadata().ok());
+    all.filter(|found| !found.is_dir()).map(|found| size(&found)).sum()
 }

@@ -30,9 +30,9 @@ mod summary;
 mod texts;
 mod verify;
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
+pub(crate) use crate::telemetry::progress::HumanBytes;
 pub(crate) use compact::{compact, compact_with_scratch};
 pub use export::export;
 pub(crate) use export::export_rows;
@@ -62,21 +62,4 @@ pub struct Job<'a> {
     pub dir: PathBuf,
     /// A callback that receives the name of the current step, the amount done, and the total amount if it is known.
     pub progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync),
-}
-
-/// A number of bytes that is printed in a readable unit, such as `1.5 MiB`.
-pub(crate) struct Bytes(pub(crate) u64);
-
-impl fmt::Display for Bytes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let units = ["KiB", "MiB", "GiB", "TiB"];
-        let (mut size, mut unit) = (self.0 as f64, "bytes");
-        for larger in units {
-            if size < 1024.0 {
-                break;
-            }
-            (size, unit) = (size / 1024.0, larger);
-        }
-        if unit == "bytes" { write!(f, "{} bytes", self.0) } else { write!(f, "{size:.1} {unit}") }
-    }
 }

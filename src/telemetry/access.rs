@@ -22,6 +22,7 @@ use std::time::Instant;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use percent_encoding::percent_decode_str;
 use tracing_appender::non_blocking::NonBlocking;
 
 use super::writer::ACCESS;
@@ -213,10 +214,7 @@ fn decoded(text: &str) -> Cow<'_, str> {
     if !text.contains(['%', '+']) {
         return text.into();
     }
-    // The decoder expects a whole query with several parameters, but `text` is only one name or value. So escape the
-    // characters that separate parameters.
-    let text = text.replace('=', "%3D").replace('&', "%26");
-    form_urlencoded::parse(text.as_bytes()).map(|(name, _)| name.into_owned()).collect::<String>().into()
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned().into()
 }
 
 /// Appends at most `max_bytes` of `text` to a log line. Escapes quotes and control characters, because they could forge

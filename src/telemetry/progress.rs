@@ -1,8 +1,9 @@
 //! Shows a progress bar while a store is read or written. The bar appears on standard error, and only if that is a
-//! terminal.
+//! terminal. Other output prints its sizes and counts in the same way as the bar.
 
 use std::time::Duration;
 
+pub(crate) use indicatif::{HumanBytes, HumanCount};
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// The progress bar. It disappears when it is dropped.

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit, Mac};
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -25,6 +25,7 @@ use super::headline;
 use crate::error::one_line;
 use crate::model::journal::{Entry, Subject};
 use crate::model::labels::Labels;
+use crate::os::clock::timestamp;
 use crate::settings::{NotifySettings, Receiver};
 
 /// A text has no more bytes than this, which is what the strictest chat takes.
@@ -101,10 +102,7 @@ pub(super) fn of(settings: &NotifySettings, notification: &Notification, now_ms:
     }
     .to_string();
     if receiver == Receiver::Json {
-        let id = format!(
-            "msg_{}",
-            Sha256::digest(&body).iter().take(12).map(|byte| format!("{byte:02x}")).collect::<String>()
-        );
+        let id = format!("msg_{:.24}", HEXLOWER.encode(&Sha256::digest(&body)));
         if let Some(secret) = secret {
             let decoded = secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
             let sign = signature(decoded.as_deref().unwrap_or(secret.as_bytes()), &format!("{id}.{seconds}.{body}"));
@@ -159,8 +157,7 @@ fn text(Notification { node, entries, telling, labels }: &Notification, link: Op
     }
     let mut shown = 0;
     for entry in entries.iter().take(MAX_LINES).map(|entry| as_shown(entry, labels)) {
-        let time =
-            i64::try_from(entry.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
+        let time = timestamp(entry.time_ms);
         let line = format!(
             "\n{} {}",
             time.to_zoned_datetime(TimeZone::system()).strftime("%m-%d %H:%M:%S %Z"),

@@ -4,6 +4,7 @@
 //! The checksum is the MD5 hash of a text. The text contains the settings of the service as JSON, followed by one line
 //! for each instance. Its order of clusters and instances, and the form of its numbers, must be the same as in Nacos.
 
+use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
 use serde::Serialize;
 
@@ -53,12 +54,7 @@ pub(crate) fn checksum(
     let unhealthy = hosts.iter().filter(|host| !host.instance.healthy).count();
     write_service(service, protect_threshold, clusters, (unhealthy, hosts.len()), &mut text);
     write_hosts(hosts, &mut text);
-    lower_hex(Md5::digest(&text).into())
-}
-
-/// Returns an MD5 hash as 32 lower-case hex digits.
-pub(super) fn lower_hex(md5: [u8; 16]) -> String {
-    format!("{:032x}", u128::from_be_bytes(md5))
+    HEXLOWER.encode(&Md5::digest(&text))
 }
 
 fn write_service(

@@ -9,10 +9,11 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 
-use super::checksum::{in_checksum_order, lower_hex, utf16_sort_key};
+use super::checksum::{in_checksum_order, utf16_sort_key};
 use super::datum::{key, service_of};
 use super::instance::Host;
 use super::json::{self, Object};
@@ -46,7 +47,7 @@ pub(crate) fn list_checksum(hosts: &[Host<'_>]) -> String {
         text.push(b',');
         digest.update(&text);
     }
-    lower_hex(digest.finalize().into())
+    HEXLOWER.encode(&digest.finalize())
 }
 
 /// Appends `key:value,` for each pair, in the order in which Java sorts the keys.

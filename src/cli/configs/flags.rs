@@ -7,6 +7,7 @@ use clap::ColorChoice;
 
 use crate::cli::remote::{self, ServerFlags};
 use crate::model::configuration::Dialect;
+use crate::os::process::shows_colours;
 use crate::settings::flags::dialect;
 use crate::settings::span::span;
 
@@ -227,10 +228,9 @@ pub(crate) struct WaitFlags {
 }
 
 impl ConfigsFlags {
-    /// Whether the output has colours, if it goes to a terminal or not.
-    pub(crate) fn has_colours(&self, is_terminal: bool) -> bool {
+    pub(crate) fn has_colours(&self) -> bool {
         match self.color {
-            ColorChoice::Auto => is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
+            ColorChoice::Auto => shows_colours(std::io::stdout()),
             ColorChoice::Always => true,
             ColorChoice::Never => false,
         }

@@ -142,14 +142,13 @@ fn write_closed(file: &Path, text: &str) -> io::Result<()> {
 /// Gives a file all of its new text or none, also on a full disk. A link stays one.
 fn replace(file: &Path, text: &str) -> io::Result<()> {
     let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
-    let draft = file.with_added_extension(format!("{}.tmp", std::process::id()));
-    let mut writer = fs::File::create_new(&draft)?;
-    let written = writer.write_all(text.as_bytes()).and_then(|()| match fs::metadata(&file) {
-        Ok(old) => writer.set_permissions(old.permissions()),
-        Err(_) => Ok(()),
-    });
-    drop(writer);
-    written.and_then(|()| names::rename(&draft, &file)).inspect_err(|_| _ = fs::remove_file(&draft))
+    // The library's own way to create the file would close it to all other users.
+    let mut draft = tempfile::Builder::new().make_in(file.with_file_name(""), |path| fs::File::create_new(path))?;
+    draft.write_all(text.as_bytes())?;
+    if let Ok(old) = fs::metadata(&file) {
+        draft.as_file().set_permissions(old.permissions())?;
+    }
+    names::rename(&draft.into_temp_path(), &file)
 }
 
 /// Finds the texts that the folder lacks, or has in another version.

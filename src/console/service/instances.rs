@@ -16,6 +16,7 @@ use crate::console::view::View;
 use crate::console::widgets::{PLUS, Severity, badge, duration, element_id, icon, number, status};
 use crate::console::words::{Words, fill};
 use crate::console::{instance, online};
+use crate::error::shortened;
 use crate::model::pattern::Part;
 use crate::model::{HealthChecker, Instance, InstanceKey, Metadata, ServiceKey};
 
@@ -52,7 +53,7 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
         (is_fine, slot.cluster().clone(), slot.ip().parse::<IpAddr>().ok(), slot.ip().to_owned(), slot.port())
     });
     let (shown, footer) = paginate(view, &rows);
-    let usable = online::count_usable(service);
+    let usable = service.count_usable(|_| true);
     let has_cluster_list = service.clusters().len() > MAX_CLUSTER_LINKS;
     let filter_names: &[&str] = if has_cluster_list { &["filter", "cluster"] } else { &["filter"] };
     let filter_field = html! {
@@ -215,10 +216,7 @@ fn metadata_tags(view: &View, key: &InstanceKey, metadata: Option<&Metadata>) ->
         let is_telling = TELLING.iter().any(|part| name.contains(part));
         (name.starts_with(RESERVED), !is_telling, value.len() > SHOWN_CHARS, *name)
     });
-    let cut = |text: &str| match text.char_indices().nth(SHOWN_CHARS) {
-        Some((end, _)) => format!("{}…", text.split_at(end).0),
-        None => text.to_owned(),
-    };
+    let cut = |text: &str| shortened(text, SHOWN_CHARS).concat();
     html! {
         div.tags {
             @for (name, value) in pairs.iter().take(SHOWN_PAIRS) { code { b { (cut(name)) "=" } wbr; (cut(value)) } " " }

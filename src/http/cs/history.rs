@@ -1,8 +1,6 @@
 //! Handles requests for the history of a configuration, in the forms of all versions of Nacos
 //! (`spec/config-service.md` 7).
 
-use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use serde::Serialize;
 
 use super::search::slowly;
@@ -16,6 +14,7 @@ use crate::http::call::{Call, Step, missing};
 use crate::http::paging::ListPage;
 use crate::http::reply::{Failure, Reply};
 use crate::model::configuration::{Key, Revision};
+use crate::os::clock::local_time;
 use crate::wire::answer::print;
 use crate::wire::configuration::{Api, HistoryEntry, admin, listed};
 
@@ -126,8 +125,7 @@ fn entry<'a>(form: Form, key: &'a Key, number: u64, revision: &'a Revision, text
         let entry = admin::HistoryEntry::of(key, (number, revision), text);
         return Entry::Since3x(if form.has_numeric_ids { entry.with_numeric_id(number) } else { entry });
     }
-    let time = Timestamp::from_millisecond(revision.by.time_ms().cast_signed()).unwrap_or_default();
-    let time = time.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
+    let time = local_time(revision.by.time_ms()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string();
     Entry::Before3x(HistoryEntry::of(form.api, key, (number, revision), text, time))
 }
 

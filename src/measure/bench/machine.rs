@@ -1,9 +1,11 @@
 //! Describes the machine on which `nacre bench` runs: its processor, its memory and the speed of its disk.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
 use std::time::Instant;
+
+use walkdir::WalkDir;
 
 use super::server::number_after;
 use crate::error::{Error, Result};
@@ -42,10 +44,6 @@ pub(super) fn fdatasync_latency(folder: &Path, count: usize) -> Result<LatencySu
 /// Returns the disk space that all files below `folder` use, in bytes. It can differ from the sum of the file lengths,
 /// because a file system stores whole blocks.
 pub fn disk_bytes(folder: &Path) -> u64 {
-    let size = |entry: fs::DirEntry| {
-        // A file that was removed after the folder was listed uses no space.
-        let Ok(metadata) = entry.metadata() else { return 0 };
-        taken_bytes(&metadata) + if metadata.is_dir() { disk_bytes(&entry.path()) } else { 0 }
-    };
-    fs::read_dir(folder).into_iter().flatten().flatten().map(size).sum()
+    let all = WalkDir::new(folder).min_depth(1).into_iter().filter_map(|entry| entry.ok()?.metadata().ok());
+    all.map(|found| taken_bytes(&found)).sum()
 }

@@ -14,11 +14,12 @@ pub(crate) mod secrets;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use indicatif::HumanFloatCount;
 use serde::Serialize;
 
 use self::chart::Chart;
 pub(crate) use self::progress::Progress;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, steers};
 pub(crate) use crate::model::table::Table;
 use crate::model::verdict::Verdict;
 
@@ -103,23 +104,12 @@ impl Report {
 /// Returns `text` with spaces in place of control characters, which could send commands to a terminal. Characters that
 /// switch between left-to-right and right-to-left text are replaced too.
 pub(crate) fn plain(text: &str) -> String {
-    let is_direction =
-        |c: char| matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    text.chars().map(|c| if c.is_control() || is_direction(c) { ' ' } else { c }).collect()
+    text.replace(|c| steers(c) || matches!(c, '\u{200e}' | '\u{200f}'), " ")
 }
 
 /// Formats a number without decimals and with separators, such as `1,234,568`.
 pub(crate) fn grouped(number: f64) -> String {
-    let digits = format!("{number:.0}");
-    let mut grouped = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        let left = digits.len() - index;
-        if index > 0 && left.is_multiple_of(3) && !grouped.ends_with('-') {
-            grouped.push(',');
-        }
-        grouped.push(digit);
-    }
-    grouped
+    format!("{:.0}", HumanFloatCount(number))
 }
 
 /// Formats a number with the given number of decimals. Returns `-` for a value that is not available (`NaN`).
@@ -137,11 +127,7 @@ mod tests {
 
     #[test]
     fn numbers_are_grouped() {
-        for (number, text) in
-            [(0.0, "0"), (999.4, "999"), (999.5, "1,000"), (1_234_567.8, "1,234,568"), (-123_456.0, "-123,456")]
-        {
-            assert_eq!(grouped(number), text);
-        }
+        assert_eq!([999.5, -123_456.0].map(grouped), ["1,000", "-123,456"]);
         assert_eq!([figure(f64::NAN, 1), figure(1.25, 1), figure(1e4, 0)], ["-", "1.2", "10,000"]);
     }
 

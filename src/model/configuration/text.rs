@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use md5::{Digest as _, Md5};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -26,19 +27,8 @@ pub(crate) type TextId = Digest<32>;
 pub struct Digest<const N: usize>([u8; N]);
 
 impl<const N: usize> Digest<N> {
-    fn digits(&self) -> [[u8; 2]; N] {
-        let digit = |half: u8| if half < 10 { b'0' + half } else { b'a' + half - 10 };
-        // In the release profile, `array::map` would make a call for each byte.
-        let mut digits = [[0; 2]; N];
-        for (pair, byte) in digits.iter_mut().zip(self.0) {
-            *pair = [digit(byte >> 4), digit(byte & 15)];
-        }
-        digits
-    }
-
     pub(crate) fn hex(&self) -> String {
-        // The digits are ASCII, so this can't fail.
-        String::from_utf8(self.digits().as_flattened().to_vec()).unwrap_or_default()
+        HEXLOWER.encode(&self.0)
     }
 
     /// Returns the first eight bytes as a number.
@@ -48,7 +38,7 @@ impl<const N: usize> Digest<N> {
 
     /// Whether `hex` is this checksum. As in Nacos, upper-case digits don't match.
     pub(crate) fn is(&self, hex: &str) -> bool {
-        self.digits().as_flattened() == hex.as_bytes()
+        HEXLOWER.encode_mut_str(&self.0, [[0; 2]; N].as_flattened_mut()) == hex
     }
 }
 
@@ -74,8 +64,7 @@ impl<'de, const N: usize> Deserialize<'de> for Digest<N> {
     fn deserialize<D: Deserializer<'de>>(source: D) -> Result<Self, D::Error> {
         let bytes = if source.is_human_readable() {
             let hex = String::deserialize(source)?;
-            let byte = |at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-            (0..hex.len()).step_by(2).map(byte).collect::<Option<Vec<u8>>>().and_then(|bytes| bytes.try_into().ok())
+            HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok())
         } else {
             <&[u8]>::deserialize(source)?.try_into().ok()
         };

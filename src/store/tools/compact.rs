@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use super::reading::{Rows, check_sound};
-use super::{Bytes, Job, reading, rescue};
+use super::{HumanBytes, Job, reading, rescue};
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
 use crate::os::clock::wall_now_ms;
@@ -105,8 +105,8 @@ impl fmt::Display for Compacted {
             f,
             "{}: {} before, {} after",
             counted(self.rows, "row"),
-            Bytes(self.before_bytes),
-            Bytes(self.after_bytes)
+            HumanBytes(self.before_bytes),
+            HumanBytes(self.after_bytes)
         )
     }
 }

@@ -7,6 +7,7 @@ use std::borrow::{Borrow, Cow};
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -148,7 +149,7 @@ impl Export {
             let is_piece = RowKind::of(row) == RowKind::TextPieces;
             hash.update(if is_piece { codec::encode(&row.key()) } else { codec::encode(row) }.unwrap_or_default());
         }
-        hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+        HEXLOWER.encode(&hash.finalize())
     }
 
     /// Returns the size of all lines in bytes. That takes as long as making them.

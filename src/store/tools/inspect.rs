@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::kind::Counts;
-use super::{Bytes, Job, reading};
+use super::{HumanBytes, Job, reading};
 use crate::error::Result;
 use crate::model::plural::counted;
 use crate::model::{RowKey, ServiceKey};
@@ -124,16 +124,16 @@ impl fmt::Display for Inspection {
         writeln!(f, "data folder  {}{state}", self.dir.display())?;
         writeln!(f, "version      {}", self.version)?;
         for NamedSize { name, bytes } in &self.generations {
-            writeln!(f, "generation   {name}: {}", Bytes(*bytes))?;
+            writeln!(f, "generation   {name}: {}", HumanBytes(*bytes))?;
         }
-        writeln!(f, "live rows    {} in {}", Bytes(self.live_bytes), counted(self.rows, "row"))?;
+        writeln!(f, "live rows    {} in {}", HumanBytes(self.live_bytes), counted(self.rows, "row"))?;
         writeln!(f, "last batch   {}", self.sequence)?;
         if let Some(WallTime { utc, .. }) = &self.last_alive {
             writeln!(f, "last alive   {utc} ({} s ago)", self.not_alive_for_ms.unwrap_or_default() / 1000)?;
         }
         self.damage.iter().try_for_each(|damage| writeln!(f, "damage       {damage}"))?;
         for NamedSize { name, bytes } in &self.aside {
-            writeln!(f, "moved aside  {name}: {}", Bytes(*bytes))?;
+            writeln!(f, "moved aside  {name}: {}", HumanBytes(*bytes))?;
         }
         writeln!(f, "holds        {} in {}", counted(self.services, "service"), counted(self.namespaces, "namespace"))?;
         self.kinds.iter().try_for_each(|(kind, rows)| writeln!(f, "             {rows} {}", kind.name_for(*rows)))

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use super::compact::{Compacted, rewrite};
 use super::inspect::bytes_of;
 use super::reading::{self, check_sound};
-use super::{Bytes, Job, Owner};
+use super::{HumanBytes, Job, Owner};
 use crate::error::{Error, Result};
 use crate::model::Durability;
 use crate::os::clock::wall_now_ms;
@@ -199,8 +199,8 @@ fn check_fit(dir: &Path, copy: &Path) -> io::Result<()> {
     }
     Err(io::Error::other(format!(
         "the compacted data need {}, but their disk has room for {}. Remove other files, or move the folder to a larger disk",
-        Bytes(needed),
-        Bytes(room)
+        HumanBytes(needed),
+        HumanBytes(room)
     )))
 }
 

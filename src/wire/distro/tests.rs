@@ -32,7 +32,7 @@ fn metadata_in_a_checksum_is_in_the_order_of_java() {
     let metadata = Some([("\u{ff5e}", "1"), ("\u{1f600}", "2"), ("a", "3")].into_iter().collect());
     let instance = Instance { metadata, ..Instance::default() };
     let text = "h:1_1.0_true_true_c_a:3,\u{1f600}:2,\u{ff5e}:1,,";
-    assert_eq!(list_checksum(&[host("h", 1, "c", &instance)]), lower_hex(Md5::digest(text).into()));
+    assert_eq!(list_checksum(&[host("h", 1, "c", &instance)]), HEXLOWER.encode(&Md5::digest(text)));
 }
 
 #[test]

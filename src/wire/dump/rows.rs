@@ -4,11 +4,12 @@
 //! and `DELETE` are followed in their plainest form: the condition compares columns with constants and joins them
 //! with `AND`, and a new value is a constant or `REPLACE(column, 'old', 'new')`.
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use memchr::memmem;
 
 use super::fault;
 use super::tables::{Conflict, Layout, Row, Schema, Table, Value};
-use super::tokens::{Token, Tokens, copied, unhex};
+use super::tokens::{Token, Tokens, copied};
 use crate::error::{Error, Result};
 
 /// The words before a string that leave its bytes as they are.
@@ -227,12 +228,12 @@ fn constant(tokens: &mut Tokens<'_>) -> Value {
         tokens.take();
     }
     if is_hex {
-        bytes = bytes.and_then(|digits| unhex(&digits));
+        bytes = bytes.and_then(|digits| HEXLOWER_PERMISSIVE.decode(&digits).ok());
     } else if bytes.is_none() && tokens.eat(&["null"]) {
         return Value::Null;
     } else if let (None, &Token::Word(word)) = (&bytes, tokens.peek()) {
         bytes = match word {
-            [b'0', b'x', digits @ ..] => unhex(digits),
+            [b'0', b'x', digits @ ..] => HEXLOWER_PERMISSIVE.decode(digits).ok(),
             [b'0'] | [b'1'..=b'9', ..] if word.iter().all(u8::is_ascii_digit) => Some(word.to_vec()),
             _ => return Value::Unknown,
         };

@@ -434,12 +434,6 @@ fn number(mut bytes: &[u8], radix: u32, longest: usize) -> (u32, &[u8]) {
     (value, bytes)
 }
 
-/// Returns the bytes that pairs of hexadecimal digits stand for.
-pub(super) fn unhex(digits: &[u8]) -> Option<Vec<u8>> {
-    let is_valid = digits.len().is_multiple_of(2) && digits.iter().all(u8::is_ascii_hexdigit);
-    is_valid.then(|| digits.chunks(2).map(|pair| number(pair, 16, 2).0 as u8).collect())
-}
-
 /// Returns the bytes that a field in the data of `COPY` stands for.
 pub(super) fn copied(mut field: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(field.len());
