@@ -76,13 +76,22 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
     fs::write(home.join("conf/secrets.key"), utf16(&format!("\u{feff}# since May\r\n{NEW_KEY} \r\n\r\n{OLD_KEY}\r\n")))
         .unwrap();
     server.restart();
-    for saved in [b"p\"#\\ \xc3\xa9\n".to_vec(), utf16("\u{feff}p\"#\\ é\r\n")] {
+    let set = |saved: &[u8]| {
         fs::write(home.join("text"), saved).unwrap();
         let words = ["values", "set", "pw", "--secret", "--server", &server.address().to_string()];
-        execute(nacre().args(words).stdin(File::open(home.join("text")).unwrap())).is(0, &[]);
+        execute(nacre().args(words).stdin(File::open(home.join("text")).unwrap()))
+    };
+    for (saved, text) in [
+        (b" a \r\n\r\nb\r".to_vec(), " a \n\nb"),
+        (b"p\"#\\ \xc3\xa9\n \n\n".to_vec(), "p\"#\\ é"),
+        (utf16("\u{feff}p\"#\\ é\r\n"), "p\"#\\ é"),
+    ] {
+        set(&saved).is(0, &[]);
         server.publish("a", "${nacre.value.pw}");
-        assert_eq!(server.configuration("a").text(), "p\"#\\ é");
+        assert_eq!(server.configuration("a").text(), text);
     }
+    set(b"other \n").refuses(2, "ends with a space");
+    set(&utf16("other\n")).refuses(2, "without a byte order mark");
     fs::remove_file(home.join("conf/secrets.key")).unwrap();
     restart_with_keys(&mut server, &[NEW_KEY]);
     assert!(!check().is(0, &[]).printed().contains(NEW_KEY));
