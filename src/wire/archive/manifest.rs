@@ -11,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::{Content, Key, Kind, detail};
 use crate::model::encoding;
 use crate::wire::number::switch_word;
+use crate::wire::syntax;
 
 /// The fields of an item that are details, each with the name of its detail.
 const DETAILS: [(&str, &str); 7] = [
@@ -164,8 +165,10 @@ pub(super) fn read(text: &str, strictness: Strictness) -> Result<Manifest> {
     // The key at the top whose value is being read, and those before it.
     let (mut section, mut sections) = (None::<String>, HashSet::new());
     loop {
-        let unreadable = "this is not YAML; a value that begins with * needs quotes";
-        let (event, at) = parser.next_token().map_err(|error| illegal(error.marker().line(), unreadable))?;
+        let (event, at) = parser.next_token().map_err(|error| match syntax::check(Kind::Yaml, &uncommented) {
+            Some(mistake) => illegal(mistake.line, &mistake.message),
+            None => illegal(error.marker().line(), "this is not YAML"),
+        })?;
         let illegal = |why: &str| illegal(at.line(), why);
         match event {
             Event::StreamEnd => return Ok(manifest.with_marks(text)),

@@ -28,7 +28,7 @@ pub(super) fn json(text: &str) -> Checked {
     if error.is_eof() {
         return Err((text.trim_end().len(), messages::CUT_OFF));
     }
-    Err(((line_start(text, error.line()) + error.column()).saturating_sub(1), messages::UNEXPECTED))
+    Err(((line_start(text, error.line()) + error.column()).saturating_sub(1), messages::NOT_JSON))
 }
 
 /// Returns the offset of a line as the libraries count them: from 1, and by LF alone.

@@ -18,6 +18,8 @@ pub(crate) const UNFOLDS: &str = "The aliases unfold to more than 2,000,000 valu
 
 pub(crate) const CONFLICT: &str = "This is the marker of a merge conflict.";
 pub(crate) const UNEXPECTED: &str = "Something else is expected here.";
+pub(crate) const NOT_JSON: &str =
+    "Something else is expected here. JSON has no comments, no NaN, and no comma after the last item.";
 pub(crate) const CUT_OFF: &str = "The text ends too early.";
 pub(crate) const UNCLOSED: &str = "What begins here is never closed.";
 pub(crate) const REPEATED_KEY: &str = "The key occurs twice.";

@@ -90,7 +90,7 @@ fn properties_are_judged_as_spring_boot_does() {
 
 #[test]
 fn json_xml_and_toml_are_judged_by_their_standards() {
-    let bad = [("{\n\"名\": 1,}", 2, 8, UNEXPECTED), ("1 // c", 1, 3, UNEXPECTED), ("[1,\n", 1, 4, CUT_OFF)];
+    let bad = [("{\n\"名\": 1,}", 2, 8, NOT_JSON), ("1 // c", 1, 3, NOT_JSON), ("[1,\n", 1, 4, CUT_OFF)];
     judge(Kind::Json, &[" ", "\u{feff}{\"a\": [1e999, null]}\r\n", &format!("\"\\\"{}\"", "[".repeat(300))], &bad);
     let good = ["<?xml version=\"1.0\"?>\n<x:a b='&lt;'>&#65;<![CDATA[&]]><c/></x:a>", "<!DOCTYPE a><a>&own;</a>"];
     let bad = [
