@@ -4,6 +4,7 @@
 //! another member. So a list carries the time at which it is sent, however long ago its text was printed. All readers
 //! share the text before and after that number, and each of them only gets its own digits.
 
+use core::fmt::NumBuffer;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -12,8 +13,6 @@ use bytes::Bytes;
 const FIELD: &[u8] = br#","lastRefTime":"#;
 /// A list of up to this many bytes is copied for each reader, so that its message fits into one frame of HTTP/2.
 const COPIED_BYTES: usize = 15 << 10;
-/// The number of digits of the largest time.
-const MAX_DIGITS: usize = 20;
 
 /// The JSON text of a list of instances, and the time that one reader finds in it.
 #[derive(Debug, Clone)]
@@ -62,8 +61,8 @@ impl DatedList {
     pub(crate) fn with_text<R>(&self, read: impl FnOnce([&[u8]; 3]) -> R) -> R {
         let (rest, after) = self.printed.split_at(self.place.end);
         let (before, printed_time) = rest.split_at(self.place.start);
-        let mut buffer = [0; MAX_DIGITS];
-        read([before, self.time_ms.map_or(printed_time, |time_ms| digits(time_ms, &mut buffer)), after])
+        let mut buffer = NumBuffer::new();
+        read([before, self.time_ms.map_or(printed_time, |time_ms| time_ms.format_into(&mut buffer).as_bytes()), after])
     }
 
     /// Returns the text in one piece. It is only copied if its time differs from the printed one.
@@ -81,15 +80,6 @@ impl DatedList {
         });
         copy.map_or(self.printed, Bytes::from)
     }
-}
-
-/// Writes `number` into `buffer`, and returns the part that it fills.
-fn digits(number: u64, buffer: &mut [u8; MAX_DIGITS]) -> &[u8] {
-    let mut free = buffer.as_mut_slice();
-    // This can't fail, because the buffer has room for every number.
-    let _ = serde_json::to_writer(&mut free, &number);
-    let length = MAX_DIGITS - free.len();
-    buffer.split_at(length).0
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http_body_util::Empty;
 use hyper::client::conn::http1;
-use hyper::header::{CONNECTION, HOST, HeaderName, HeaderValue, LOCATION, USER_AGENT};
+use hyper::header::{CONNECTION, HOST, HeaderValue, LOCATION, USER_AGENT};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
@@ -67,9 +67,7 @@ fn request(host: &str, port: i32, path: &str, headers: &str) -> Option<Request<E
     map.insert(USER_AGENT, AGENT);
     map.insert(CONNECTION, HeaderValue::from_static("close"));
     // These replace the usual ones. Only settings from Nacos or an earlier release can have invalid headers.
-    let header = |(name, value): (&str, &str)| {
-        Some((name.parse::<HeaderName>().ok()?, HeaderValue::from_bytes(value.as_bytes()).ok()?))
-    };
+    let header = |(name, value): (&str, &str)| Some((name.parse().ok()?, value.as_bytes().try_into().ok()?));
     map.extend(headers_of(headers).flatten().filter_map(header).collect::<HeaderMap>());
     Some(request)
 }

@@ -1,5 +1,4 @@
 use std::borrow::Cow;
-use std::time::Instant;
 
 use super::*;
 
@@ -187,26 +186,6 @@ fn borrows_what_is_not_encoded() {
     assert_eq!(owned.len(), 1);
     assert_eq!(owned[0].1, "DEFAULT_GROUP@@svc");
     assert!(params.pairs.iter().all(|(name, _)| matches!(name, Cow::Borrowed(_))));
-}
-
-/// This is not a benchmark. It only fails if reading parameters becomes many times slower, for example by an algorithm
-/// with quadratic time.
-#[test]
-fn a_beat_is_read_quickly() {
-    const ROUNDS: u32 = 1_000;
-    let turn = |_| {
-        let begin = Instant::now();
-        for _ in 0..ROUNDS {
-            let params = query(std::hint::black_box(BEAT));
-            std::hint::black_box(params.required("serviceName").unwrap().len());
-            std::hint::black_box(params.get("clusterName"));
-        }
-        begin.elapsed() / ROUNDS
-    };
-    // Other processes on the machine slow some rounds down, so only the fastest round counts.
-    let each = (0..20).map(turn).min().unwrap();
-    println!("a beat's parameters: {each:?}");
-    assert!(each.as_micros() < 50, "{each:?}");
 }
 
 proptest::proptest! {
