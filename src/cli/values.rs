@@ -55,7 +55,7 @@ enum ValuesCommand {
     Set {
         /// Name of the value: letters, digits, -, _ and .
         name: String,
-        /// Text of the value [default: standard input, without the line ends and blank lines at its end]
+        /// Text of the value [default: standard input, without its last line end and the blanks around that]
         #[arg(allow_negative_numbers = true)]
         text: Option<String>,
         /// Encrypt the value, and never show it
@@ -162,7 +162,7 @@ fn ask(name: &str) -> Result<String> {
     } else {
         // The server names the limit. UTF-16 takes twice as many bytes.
         let text = encoding::read_text(io::stdin().lock(), 4 * MAX_VALUE_BYTES as u64).map_err(unread)?;
-        without_blank_end(&text)?
+        without_blank_end(&text)
     };
     if text.is_empty() {
         return Err(Error::Input("standard input has no text; for an empty value, give '' after the name".into()));
@@ -170,14 +170,11 @@ fn ask(name: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Undoes what an editor or `echo` adds to a text. Nobody can tell whether a space at its end belongs to a password.
-fn without_blank_end(saved: &str) -> Result<String> {
+/// Undoes what an editor or `echo` adds to a text. Input without a last line end, as from `printf`, keeps its spaces.
+fn without_blank_end(saved: &str) -> String {
     let saved = saved.replace("\r\n", "\n").replace('\r', "\n");
-    let (text, end) = saved.split_at(saved.trim_end().len());
-    if text.is_empty() || end.is_empty() || end.starts_with('\n') {
-        return Ok(text.to_owned());
-    }
-    Err(Error::Input("the text on standard input ends with a space; remove it, or give the text after the name".into()))
+    let text = saved.trim_end_matches([' ', '\t', '\n']);
+    if saved.split_at(text.len()).1.contains('\n') { text.to_owned() } else { saved }
 }
 
 fn read<T: DeserializeOwned>(remote: &Remote, reply: Result<Reply, Fault>) -> Result<T> {

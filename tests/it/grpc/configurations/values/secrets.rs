@@ -82,7 +82,8 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
         execute(nacre().args(words).stdin(File::open(home.join("text")).unwrap()))
     };
     for (saved, text) in [
-        (b" a \r\n\r\nb\r".to_vec(), " a \n\nb"),
+        (b" a \r\n\r\nb \r".to_vec(), " a \n\nb"),
+        (b"a ".to_vec(), "a "),
         (b"p\"#\\ \xc3\xa9\n \n\n".to_vec(), "p\"#\\ é"),
         (utf16("\u{feff}p\"#\\ é\r\n"), "p\"#\\ é"),
     ] {
@@ -90,7 +91,6 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
         server.publish("a", "${nacre.value.pw}");
         assert_eq!(server.configuration("a").text(), text);
     }
-    set(b"other \n").refuses(2, "ends with a space");
     set(&utf16("other\n")).refuses(2, "without a byte order mark");
     fs::remove_file(home.join("conf/secrets.key")).unwrap();
     restart_with_keys(&mut server, &[NEW_KEY]);
