@@ -269,6 +269,7 @@ impl<'a> Call<'a> {
     ///
     /// # Errors
     /// Returns [`Error::Input`] when the value is not a number.
+    #[inline]
     pub(crate) fn integer_or(&self, name: &str, default: i32) -> Result<i32> {
         self.params.given(name).map_or(Ok(default), |text| number::integer(text).ok_or_else(|| not_a_number(text)))
     }

@@ -116,20 +116,20 @@ impl<'a> Params<'a> {
             BodyParams::Form => form::urlencoded(Source::form(body), &mut params),
             BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
         }
-        if params.pairs.iter().all(|(_, value)| value.is_ascii()) {
-            return Ok(params);
-        }
         // The parameter `encoding` is about all others, and the content type only about the body.
-        let first_labelled = if params.get("encoding").is_some_and(is_other_charset) {
-            0
-        } else if format == BodyParams::Form && label_in(content_type).is_some_and(is_other_charset) {
-            in_query
-        } else {
-            return Ok(params);
-        };
-        let mut labelled = params.pairs.iter().enumerate().skip(first_labelled);
-        params.mislabelled = labelled.find(|(_, (_, value))| !value.is_ascii()).map(|(index, _)| index);
+        if params.get("encoding").is_some_and(is_other_charset) {
+            params.mislabelled = params.mislabelled.or(params.first_beyond_ascii(0));
+        } else if format == BodyParams::Form
+            && let Some(index) = params.first_beyond_ascii(in_query)
+            && label_in(content_type).is_some_and(is_other_charset)
+        {
+            params.mislabelled = Some(index);
+        }
         Ok(params)
+    }
+
+    fn first_beyond_ascii(&self, from: usize) -> Option<usize> {
+        self.iter().skip(from).position(|(_, value)| !value.is_ascii()).map(|index| from + index)
     }
 
     #[inline]

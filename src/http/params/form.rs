@@ -62,6 +62,7 @@ impl<'a> Source<'a> {
 }
 
 /// Returns the text in `bytes`, and whether some of them have become U+FFFD because they are not UTF-8.
+#[inline(always)]
 fn text_of(bytes: Vec<u8>) -> (String, bool) {
     match String::from_utf8(bytes) {
         Ok(text) => (text, false),
