@@ -112,7 +112,7 @@ async fn offline_changes_only_enabled_for_each_kind_of_instance_at_the_address()
     let done = run(&server, "offline 127.0.0.2:81 --until-restart -n public");
     assert_eq!(lines(&done)[1..], ["twins G 127.0.0.2:81 offline"; 2], "{}", done.printed());
     let done = run(&server, "offline 127.0.0.2 --until-restart -n public")
-        .is(0, &["connected", "服…服", "Already offline: 2 instances."]);
+        .is(0, &["connected", "服…", "Already offline: 2 instances."]);
     assert!(!done.out.contains("twins"), "{}", done.out);
     assert_eq!(client.list("twins").await, ["127.0.0.20"]);
     assert!(client.list("connected").await.is_empty());
