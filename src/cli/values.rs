@@ -55,7 +55,7 @@ enum ValuesCommand {
     Set {
         /// Name of the value: letters, digits, -, _ and .
         name: String,
-        /// Text of the value [default: standard input, without its last line end and the blanks around that]
+        /// Text of the value [default: standard input, without blanks before line ends, and without the last line ends]
         #[arg(allow_negative_numbers = true)]
         text: Option<String>,
         /// Encrypt the value, and never show it
@@ -161,8 +161,7 @@ fn ask(name: &str) -> Result<String> {
             .map_err(unread)?
     } else {
         // The server names the limit. UTF-16 takes twice as many bytes.
-        let text = encoding::read_text(io::stdin().lock(), 4 * MAX_VALUE_BYTES as u64).map_err(unread)?;
-        without_blank_end(&text)
+        without_blank_ends(encoding::read_text(io::stdin().lock(), 4 * MAX_VALUE_BYTES as u64).map_err(unread)?)
     };
     if text.is_empty() {
         return Err(Error::Input("standard input has no text; for an empty value, give '' after the name".into()));
@@ -170,11 +169,14 @@ fn ask(name: &str) -> Result<String> {
     Ok(text)
 }
 
-/// Undoes what an editor or `echo` adds to a text. Input without a last line end, as from `printf`, keeps its spaces.
-fn without_blank_end(saved: &str) -> String {
-    let saved = saved.replace("\r\n", "\n").replace('\r', "\n");
-    let text = saved.trim_end_matches([' ', '\t', '\n']);
-    if saved.split_at(text.len()).1.contains('\n') { text.to_owned() } else { saved }
+/// Undoes what an editor or `echo` adds to a text. Input without any line end, as from `printf`, stays as it is.
+fn without_blank_ends(saved: String) -> String {
+    if !saved.contains(['\r', '\n']) {
+        return saved;
+    }
+    let saved = saved.replace("\r\n", "\n");
+    let lines: Vec<&str> = saved.split(['\r', '\n']).map(|line| line.trim_end_matches([' ', '\t'])).collect();
+    lines.join("\n").trim_end_matches('\n').to_owned()
 }
 
 fn read<T: DeserializeOwned>(remote: &Remote, reply: Result<Reply, Fault>) -> Result<T> {

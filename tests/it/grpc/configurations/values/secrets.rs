@@ -82,7 +82,7 @@ fn files_of_keys_and_secrets_are_read_as_people_save_them() {
         execute(nacre().args(words).stdin(File::open(home.join("text")).unwrap()))
     };
     for (saved, text) in [
-        (b" a \r\n\r\nb \r".to_vec(), " a \n\nb"),
+        (b" a \r\n\r\nb \r".to_vec(), " a\n\nb"),
         (b"a ".to_vec(), "a "),
         (b"p\"#\\ \xc3\xa9\n \n\n".to_vec(), "p\"#\\ é"),
         (utf16("\u{feff}p\"#\\ é\r\n"), "p\"#\\ é"),
