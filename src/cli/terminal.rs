@@ -70,7 +70,7 @@ pub(super) fn time(ms: u64) -> String {
 /// Returns a table with one line for each row. A cell that doesn't fit loses its end.
 pub(super) fn table<const N: usize>(heads: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let mut table = Table::new();
-    // No cell has this delimiter, so a cell is cut where its column ends, and not at the end of a word.
+    // The library cuts a cell at its delimiter, a space by default. No cell has a line break, so each fills its column.
     table.set_delimiter('\n').set_truncation_indicator("…");
     for cells in [heads.map(str::to_owned)].into_iter().chain(rows) {
         let mut row = Row::from(cells.map(|cell| one_line(&cell)));
@@ -110,7 +110,8 @@ pub(super) fn sentence(text: &str) -> String {
     wrapped(text, WIDTH)
 }
 
-/// Breaks a text into lines between its words, and indents all but the first by [`GAP`].
+/// Breaks a text into lines between its words, and indents all but the first by [`GAP`]. A table of one cell does the
+/// work, because it measures emoji and Chinese characters as [`table`] does.
 fn wrapped(text: &str, most: u16) -> String {
     let mut table = Table::new();
     table.add_row([one_line(text)]);

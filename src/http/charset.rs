@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 #[cold]
 pub(super) fn check(call: &Call<'_>) -> Result<()> {
     let Call { route, params, .. } = call;
+    // The library for Node.js sends the `User-Agent` of its HTTP client, which an application can replace.
     let is_library = call.is_from_sdk()
         || call.agent_text().starts_with("node-urllib/")
         || call.headers.contains_key("client-version");
@@ -25,8 +26,9 @@ pub(super) fn check(call: &Call<'_>) -> Result<()> {
              none in Content-Type and in the parameter encoding"
         )));
     }
-    // What an earlier release has stored garbled must stay removable. The Go library doesn't escape its heartbeats, so a
-    // percent sign in their metadata can give any byte.
+    // Reads, polls and logins store no parameter, and what an earlier release has stored garbled must stay removable. The Go
+    // library doesn't escape its heartbeats, so a percent sign in their metadata can give any byte. Refusing them would let
+    // a living instance expire.
     let is_harmless = matches!(route.method, Method::GET | Method::DELETE)
         || route.is_long_poll
         || route.access == Access::Open

@@ -116,7 +116,7 @@ impl<'a> Params<'a> {
             BodyParams::Form => form::urlencoded(Source::form(body), &mut params),
             BodyParams::Multipart => form::multipart(body, content_type, &mut params)?,
         }
-        // The parameter `encoding` is about all others, and the content type only about the body.
+        // The parameter `encoding` declares the charset of all parameters. The content type only declares that of the body.
         if params.get("encoding").is_some_and(is_other_charset) {
             params.mislabelled = params.mislabelled.or(params.first_beyond_ascii(0));
         } else if format == BodyParams::Form
@@ -128,6 +128,7 @@ impl<'a> Params<'a> {
         Ok(params)
     }
 
+    /// Returns the index of the first parameter at or after `from` whose value is not ASCII.
     fn first_beyond_ascii(&self, from: usize) -> Option<usize> {
         self.iter().skip(from).position(|(_, value)| !value.is_ascii()).map(|index| from + index)
     }

@@ -45,7 +45,8 @@ pub(crate) fn text(bytes: &[u8]) -> io::Result<&str> {
     str::from_utf8(bytes).map_err(|_| io::Error::new(ErrorKind::InvalidData, "it is not UTF-8; save it as UTF-8"))
 }
 
-/// No text has a zero byte. With one after each letter, a file would pass for UTF-8, and none of its names would be known.
+/// UTF-16 without a mark has a zero byte beside each Latin letter, which is valid UTF-8. A node would then recognize none of
+/// the properties in such a file, and start with its defaults.
 fn refuse_zeros(bytes: &[u8]) -> io::Result<()> {
     if memchr::memchr(0, bytes).is_some() {
         let cause = "it has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; save it as UTF-8";

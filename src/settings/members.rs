@@ -30,7 +30,7 @@ impl Member {
     /// `?raft_port=...`, which is ignored.
     fn parse(text: &str) -> Result<Self, String> {
         let address = text.split('?').next().unwrap_or_default().trim();
-        // An IPv6 address without brackets is no authority, and has no port.
+        // `Authority` refuses an IPv6 address without brackets. The whole text is then the host.
         let authority = address.parse::<Authority>();
         let host = authority.as_ref().map_or(address, Authority::host);
         let port = match address.strip_prefix(host) {

@@ -102,7 +102,7 @@ pub(super) fn multipart(body: &[u8], content_type: Option<&HeaderValue>, params:
                 let label = label_in(field.headers().get(CONTENT_TYPE)).or_else(|| label_in(content_type));
                 let is_labelled = label.is_some_and(is_other_charset);
                 let (value, is_garbled) = text_of(field.bytes().await?.into());
-                // UTF-16 only differs from ASCII by its zero bytes.
+                // Latin letters in UTF-16 pass for ASCII, with a zero byte beside each.
                 if is_labelled && (!value.is_ascii() || value.contains('\0')) {
                     params.mislabelled = Some(params.pairs.len());
                 }
