@@ -225,3 +225,19 @@ fn parse() -> Result<Cli, clap::Error> {
     }
     Ok(cli)
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::measure::bench::operations::assert_coverage;
+
+    /// Returns the names of all commands that have no commands below them.
+    fn commands(command: &clap::Command, name: &str) -> Vec<String> {
+        let below = command.get_subcommands().flat_map(|one| commands(one, &format!("{name} {}", one.get_name())));
+        if command.has_subcommands() { below.collect() } else { vec![name.to_owned()] }
+    }
+
+    #[test]
+    fn every_command_is_timed_by_the_benchmark_or_omitted_with_a_reason() {
+        assert_coverage(&commands(&super::program(), "nacre"), |name| name.starts_with("nacre "));
+    }
+}

@@ -30,7 +30,7 @@ mod liveness;
 mod naming;
 pub(crate) mod payload;
 mod referral;
-mod requests;
+pub(crate) mod requests;
 mod stream;
 mod subscriptions;
 mod watches;

@@ -129,3 +129,6 @@ pub mod wire {
     pub use crate::wire::statuses::parse as parse_statuses;
     pub use crate::wire::switches::parse as parse_switches;
 }
+
+#[cfg(test)]
+mod tests;

@@ -204,7 +204,7 @@ const CRATE_USERS: &[(&str, &[&str])] = &[
     ("tonic", &["grpc", "measure::loadgen::client"]),
     ("h2", &["measure::loadgen::client"]),
     ("prost", &["grpc"]),
-    ("hickory_proto", &["dns", "wire::dns", "node::dns::tests"]),
+    ("hickory_proto", &["dns", "wire::dns", "node::dns::tests", "measure::bench::operations"]),
     ("mio", &["dns::udp"]),
     ("quinn_udp", &["dns::udp"]),
     ("mysql_common", &["health::checks::mysql"]),

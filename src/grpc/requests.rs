@@ -58,13 +58,14 @@ fn look_up(kind: &str) -> Option<(&'static str, Access)> {
     KINDS.iter().find(|(known, ..)| *known == kind).map(|(_, answer, access)| (*answer, *access))
 }
 
-/// Returns the name of a type of requests that this node answers.
+/// Returns the types of requests that this node answers.
+pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
+    KINDS.iter().map(|(known, ..)| *known).chain(["ServerCheckRequest", "HealthCheckRequest"])
+}
+
+/// Returns the name of such a type.
 pub(super) fn known_kind(kind: &str) -> Option<&'static str> {
-    KINDS
-        .iter()
-        .map(|(known, ..)| *known)
-        .chain(["ServerCheckRequest", "HealthCheckRequest"])
-        .find(|known| *known == kind)
+    kinds().find(|known| *known == kind)
 }
 
 /// Whether the client would hide a denial of the usual type from its application. The one for Go then returns an empty list

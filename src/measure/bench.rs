@@ -10,6 +10,7 @@
 //! | `large_service` | registrations and list requests in a service with many instances |
 //! | `lightness` | memory and processor time at rest, and processor time for requests; only runs on request |
 //! | `instructions` | instructions for each kind of request, counted by valgrind; only runs on request |
+//! | `operations` | processor time for every route, request and command, on a small and on a large node; only runs on request |
 //! | `configurations` | reads, notifications, memory and restarts with configurations; these only run on request |
 //!
 //! The benchmark compares nacre's durability modes, which decide how safely a write is stored before it is
@@ -23,6 +24,7 @@ mod instructions;
 mod large_service;
 mod lightness;
 pub(crate) mod machine;
+pub(crate) mod operations;
 mod persistence;
 mod processor;
 mod rates;
@@ -189,6 +191,7 @@ struct Figures {
     persistence: Option<persistence::Persistence>,
     lightness: Option<lightness::Lightness>,
     instructions: Option<Vec<instructions::Row>>,
+    operations: Option<operations::Operations>,
     rates: Option<rates::Rates>,
     restarts: Vec<restarts::Restarts>,
     large_service: Option<large_service::LargeService>,
@@ -241,6 +244,7 @@ impl Bench {
                 Part::Instructions => {
                     figures.instructions = Some(instructions::measure(self, &mut figures.verification)?);
                 }
+                Part::Operations => figures.operations = Some(operations::measure(self)?),
                 Part::Rates => figures.rates = Some(rates::measure(self, &mut figures.verification)?),
                 Part::Scale => figures.restarts = restarts::measure(self, &mut figures.verification)?,
                 Part::Service => figures.large_service = Some(large_service::measure(self)?),
@@ -370,14 +374,16 @@ impl Figures {
         let mut sections: Vec<Section> = self.persistence.iter().flat_map(persistence::Persistence::sections).collect();
         sections.extend(self.lightness.iter().flat_map(lightness::Lightness::sections));
         sections.extend(self.instructions.as_deref().map(instructions::section));
+        sections.extend(self.operations.iter().flat_map(operations::Operations::sections));
         sections.extend(self.rates.iter().flat_map(rates::Rates::sections));
         if !self.restarts.is_empty() {
             sections.push(restarts::section(&self.restarts));
         }
         sections.extend(self.large_service.iter().map(large_service::LargeService::section));
         sections.extend(self.configurations.iter().map(configurations::Comparisons::section));
-        // The parts for configurations may not have registered any instance.
-        let has_instances = self.configurations.is_none() || self.verification != Verification::default();
+        // These parts verify no instances.
+        let has_other_parts = self.configurations.is_some() || self.operations.is_some();
+        let has_instances = !has_other_parts || self.verification != Verification::default();
         let mut remarks = if has_instances { self.verification.sentences() } else { Vec::new() };
         remarks.extend(self.configurations.iter().flat_map(configurations::Comparisons::remarks));
         let conclusions = self.persistence.as_ref().filter(|_| !is_quick);
@@ -385,6 +391,8 @@ impl Figures {
         if is_quick {
             sections.iter_mut().for_each(|section| section.table.remove_columns(&COMPARISONS));
             remarks.push(QUICK.to_owned());
+        } else {
+            remarks.extend(self.operations.iter().flat_map(operations::Operations::remarks));
         }
         Report {
             overview: conclusions.map(|part| part.overview(self.fdatasync.p50_ms)).unwrap_or_default(),

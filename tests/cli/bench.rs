@@ -182,6 +182,22 @@ fn the_part_instructions_counts_each_request_beside_its_baselines() {
 }
 
 #[test]
+fn the_part_operations_times_every_interface_on_two_nodes() {
+    let home = tempdir().unwrap();
+    let output = nacre(home.path(), &["bench", "--quick", "--only", "operations", "--json", "-"], &[]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.contains("GET /v1/ns/instance/list"), "{text}");
+    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let rows = json["operations"]["rows"].as_array().unwrap();
+    for start in ["GET /v3/admin/", "GET /clients", "grpc ", "dns ", "nacre status", "nacre store "] {
+        let row = rows.iter().find(|row| row["operation"].as_str().unwrap().starts_with(start)).unwrap();
+        assert!(number(&row["small"]["bytes"]) > 0.0 && number(&row["large"]["bytes"]) > 0.0, "{row}");
+        assert!(row["large"]["ms"].as_f64().is_some_and(|ms| ms > 0.0) || lacks_proc(), "{row}");
+    }
+    assert_eq!(fs::read_dir(home.path()).unwrap().filter(|one| one.as_ref().unwrap().file_name() != "conf").count(), 0);
+}
+
+#[test]
 fn wrong_flags_of_bench_print_one_line_and_exit_with_2() {
     let home = tempdir().unwrap();
     let run = |arguments: &[&str]| nacre(home.path(), &[&["bench"], arguments].concat(), &[]);

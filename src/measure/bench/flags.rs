@@ -13,6 +13,7 @@ Examples:
   nacre bench --only persistence                            what does persistence cost on this machine?
   nacre bench --only lightness --baseline ./nacre-old       compare memory and CPU time with another version
   nacre bench --only instructions --baseline ./nacre-old    compare instructions per request, counted by valgrind
+  nacre bench --only operations                             time every feature on a small and a large node
   nacre bench --only rates --modes synced,off --rounds 9    compare two durability modes
   nacre bench --only scale --scale 10k,100k,1m              measure restarts, memory and disk
   nacre bench --only service                                measure one service with 10,000 instances
@@ -81,6 +82,8 @@ pub(crate) enum Part {
     Lightness,
     /// Instructions for each kind of request, compared with minimal servers; needs valgrind
     Instructions,
+    /// CPU time of every route, gRPC request, DNS query, page and command, with 1,000 and with 100,000 instances
+    Operations,
 }
 
 /// Flags of `nacre bench`.

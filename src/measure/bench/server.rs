@@ -77,7 +77,7 @@ impl Server {
     pub(super) fn nacre(mut command: Command, folder: &Path, mode: Mode, port: u16, has_grpc: bool) -> Result<Self> {
         command.args(["serve", "--bind", "127.0.0.1", "--port", &port.to_string(), "--durability", mode.name()]);
         // By default, nacre doesn't serve its metrics, and accepts fewer clients than the benchmark can have.
-        command.arg("--home").arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "prometheus");
+        command.arg("--home").arg(folder).env("MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE", "health,info,prometheus");
         command.env("SERVER_TOMCAT_MAX_CONNECTIONS", "30000").envs((!has_grpc).then_some(("NACRE_GRPC_PORT", "off")));
         Self::start(command, folder)
     }
@@ -122,7 +122,7 @@ impl Server {
         let mut child = command.spawn().map_err(failed)?;
         loop {
             let text = fs::read_to_string(&log).unwrap_or_default();
-            if let Some(address) = started_address(&text) {
+            if let Some(address) = address_beside(STARTED, &text) {
                 let server = client::Server::parse(&address.to_string(), false)?;
                 return Ok(Self { child, log, session: Session::anonymous(server), start_time: began.elapsed() });
             }
@@ -134,6 +134,11 @@ impl Server {
             }
             std::thread::sleep(Duration::from_millis(1));
         }
+    }
+
+    /// Returns the address at which the server answers queries by DNS, if it does.
+    pub(super) fn dns_address(&self) -> Option<SocketAddr> {
+        address_beside("DNS answers", &fs::read_to_string(&self.log).ok()?)
     }
 
     /// Returns the process id of the server.
@@ -185,10 +190,10 @@ fn last_line(text: &str) -> &str {
     text.lines().last().unwrap_or_default()
 }
 
-/// Finds the address of the server in its log. The line with the address must be complete, because otherwise the last
+/// Finds the address in the line of a log that has `text`. The line must be complete, because otherwise the last
 /// digits of the port could be missing.
-fn started_address(log: &str) -> Option<SocketAddr> {
-    let line = log.split_inclusive('\n').find(|line| line.contains(STARTED) && line.ends_with('\n'))?;
+fn address_beside(text: &str, log: &str) -> Option<SocketAddr> {
+    let line = log.split_inclusive('\n').find(|line| line.contains(text) && line.ends_with('\n'))?;
     let address = line.get(line.find("127.0.0.1:")?..)?;
     let end = address.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ':')?;
     address.get(..end)?.parse().ok()
@@ -231,9 +236,9 @@ mod tests {
     #[test]
     fn the_port_is_read_from_a_complete_line() {
         let line = "INFO Nacos started successfully in stand alone mode on 127.0.0.1:18848, x";
-        assert_eq!(started_address(line), None);
-        assert_eq!(started_address(&format!("{line}\nmore")), Some(SocketAddr::from(([127, 0, 0, 1], 18_848))));
-        assert_eq!(started_address("127.0.0.1:5\n"), None);
+        assert_eq!(address_beside(STARTED, line), None);
+        assert_eq!(address_beside(STARTED, &format!("{line}\nmore")), Some(SocketAddr::from(([127, 0, 0, 1], 18_848))));
+        assert_eq!(address_beside(STARTED, "127.0.0.1:5\n"), None);
     }
 
     #[test]
