@@ -46,8 +46,6 @@ mod view;
 mod widgets;
 mod words;
 
-use std::collections::HashSet;
-
 use maud::{DOCTYPE, Markup, html};
 
 use crate::api;
@@ -57,9 +55,8 @@ use crate::error::{Error, Result};
 use crate::http::auth::session;
 use crate::http::call::{Call, Step};
 use crate::http::reply::Reply;
-use crate::model::DEFAULT_NAMESPACE;
 use crate::model::member::State;
-use crate::model::{format, release};
+use crate::model::{DEFAULT_NAMESPACE, ServiceKey, format, release};
 use view::View;
 use widgets::{
     ACCESS, CLIENTS, CLUSTER, CONFIGURATIONS, FIND, JOURNAL, NAMESPACES, OVERVIEW, RESTART, SERVICES, SUN, SWITCHES,
@@ -285,11 +282,7 @@ fn node_state(view: &View) -> Markup {
 
 fn side(view: &View) -> Markup {
     let words = view.words;
-    let may_count = view.may(READ_NAMESPACE);
-    let (summaries, incidents) = (view.summaries(), journal::incidents::current(view));
-    let unwell = summaries.iter().filter(|summary| summary.trouble().is_some()).map(|summary| summary.service.key());
-    let troubled = unwell.chain(incidents.iter().map(|incident| &incident.service));
-    let troubled = troubled.filter(|key| may_count && *key.namespace == *view.namespace).collect::<HashSet<_>>().len();
+    let troubled = if view.may(READ_NAMESPACE) { count_troubled(view) } else { 0 };
     let current = path_in_menu(view);
     html! {
         nav.side aria-label=(words.pages) {
@@ -310,6 +303,18 @@ fn side(view: &View) -> Markup {
             }
         }
     }
+}
+
+/// Counts the services of the open namespace that have an unhealthy instance or an incident.
+fn count_troubled(view: &View) -> usize {
+    let unwell: usize =
+        api::services::namespaces(&view.app, Some(&view.namespace)).iter().map(|one| one.unwell_count()).sum();
+    let is_well = |key: &ServiceKey| {
+        api::services::find(&view.app, &key.namespace, &key.name)
+            .is_none_or(|service| service.counts().unhealthy() == 0)
+    };
+    let incidents = journal::incidents::current(view);
+    unwell + incidents.iter().filter(|one| *one.service.namespace == *view.namespace && is_well(&one.service)).count()
 }
 
 /// Returns the path of the menu entry that is marked as open. A service, an instance or a configuration has no entry

@@ -30,6 +30,7 @@ mod laps;
 mod lists;
 mod look;
 mod notes;
+mod subjects;
 #[cfg(test)]
 mod tests;
 mod trim;

@@ -121,13 +121,18 @@ impl ServiceKey {
 
     /// Returns the group, which is the part of the name before the first `@@`.
     pub(crate) fn group(&self) -> &str {
-        group_end(&self.name).and_then(|end| self.name.get(..end)).unwrap_or(&self.name)
+        group_name(&self.name)
     }
 
     /// Returns the name without its group. For the odd name `a@@b@@c` the result is `b`, as in Nacos.
     pub(crate) fn plain_name(&self) -> &str {
         plain_name(&self.name)
     }
+}
+
+/// Returns the group in a service name, or the whole name if it has no group.
+pub(crate) fn group_name(grouped: &str) -> &str {
+    group_end(grouped).and_then(|end| grouped.get(..end)).unwrap_or(grouped)
 }
 
 /// Returns the part of a service name after the group, or the whole name if it has no group.

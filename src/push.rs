@@ -305,34 +305,54 @@ impl Push {
     /// `group` and whose name contains the text `plain_name`. The order of the subscribers is always the same, so the
     /// API can show them page by page (`spec/service-api.md` 2.7).
     pub(crate) fn subscribers(&self, namespace: &str, group: &str, plain_name: &str) -> Vec<Subscriber> {
-        let state = self.state();
+        let finder = memchr::memmem::Finder::new(plain_name);
         let wanted = |service: &ServiceKey| {
-            *service.namespace == *namespace
+            // The first test rules most names out, without splitting them.
+            finder.find(service.name.as_bytes()).is_some()
+                && *service.namespace == *namespace
                 && service.plain_name().contains(plain_name)
                 && service.group().contains(group)
         };
-        let found = state.subscriptions.iter().filter(|(service, ..)| wanted(service));
-        let mut found: Vec<_> = found
-            .map(|(service, key, one)| Subscriber {
-                ip: key.listed.ip().to_string(),
-                port: key.listed.port(),
-                agent: key.agent.to_string(),
-                app: one.subscription.app.to_string(),
-                service: service.name.to_string(),
-            })
-            .collect();
-        drop(state);
-        self.0.streams.subscribers(wanted, |service, client| {
-            found.push(Subscriber {
-                ip: client.address.ip().to_canonical().to_string(),
-                port: client.address.port(),
-                agent: client.agent.to_string(),
-                app: client.app().to_owned(),
-                service: service.name.to_string(),
-            });
+        let mut services = self.0.streams.services(wanted);
+        services.extend(self.state().subscriptions.services().filter(|service| wanted(service)).cloned());
+        services.sort_unstable();
+        services.dedup();
+        services.iter().flat_map(|service| self.subscribers_of(service)).collect()
+    }
+
+    /// Returns the subscribers of exactly one service, in the same order.
+    pub(crate) fn subscribers_of(&self, service: &ServiceKey) -> Vec<Subscriber> {
+        let describe = |address: SocketAddr, agent: &str, app: &str| Subscriber {
+            ip: address.ip().to_string(),
+            port: address.port(),
+            agent: agent.to_owned(),
+            app: app.to_owned(),
+            service: service.name.to_string(),
+        };
+        let mut found = Vec::new();
+        for (key, one) in self.state().subscriptions.keyed(service) {
+            found.push(describe(key.listed, &key.agent, &one.subscription.app));
+        }
+        self.0.streams.subscribers(service, |client| {
+            let address = SocketAddr::new(client.address.ip().to_canonical(), client.address.port());
+            found.push(describe(address, &client.agent, client.app()));
         });
-        found.sort_by(|a, b| (&a.service, &a.ip, a.port, &a.agent).cmp(&(&b.service, &b.ip, b.port, &b.agent)));
+        found.sort_by(|a, b| (&a.ip, a.port, &a.agent).cmp(&(&b.ip, b.port, &b.agent)));
         found
+    }
+
+    /// Returns the number of subscribers of a service, over UDP and gRPC.
+    pub(crate) fn count_of(&self, service: &ServiceKey) -> usize {
+        self.0.streams.count_of(service) + self.state().subscriptions.keyed(service).count()
+    }
+
+    /// Like [`visit_udp_subscribers`](Self::visit_udp_subscribers), for one service.
+    pub(crate) fn visit_udp_subscribers_of(
+        &self,
+        service: &ServiceKey,
+        mut visit: impl FnMut(&SubscriberKey, &Subscription),
+    ) {
+        self.state().subscriptions.keyed(service).for_each(|(key, one)| visit(key, &one.subscription));
     }
 
     /// Calls `visit` with each subscription over UDP, and with whether its client has the latest list.

@@ -20,11 +20,14 @@
 //! - Only the committer applies rows. Any number of threads read at the same time.
 //! - The registry does no I/O, reads no clock and never awaits. Callers pass the current time as an argument.
 //! - Applying a row costs the same however many instances the service has, except for a maintenance.
+//! - Nobody has to walk all instances for their numbers (`census`), or for those at an address (`addresses`).
 //! - Times in ms come from the [`AwakeClock`](crate::model::clock::AwakeClock), which stands still while the process is
 //!   paused. The exceptions are times in Unix ms, and their comments say so.
 //! - Memory use follows the number of registered instances. A namespace exists as long as it has a service, and tables
 //!   shrink after mass removals.
 
+mod addresses;
+mod census;
 mod change;
 mod cluster;
 mod configurations;
@@ -56,10 +59,14 @@ mod subscriptions;
 pub(crate) mod unchecked;
 mod unlisted;
 
+pub(crate) use addresses::{AddressCounts, Placed};
+pub(crate) use census::Counts;
 pub(crate) use change::Before;
 pub use change::Change;
 pub(crate) use cluster::{CheckTimes, ClusterEntry};
-pub(crate) use configurations::{Changed, Configurations, Filled, Filler, Known, Usage, Used, Visible, value_weight};
+pub(crate) use configurations::{
+    Changed, Configurations, Filled, Filler, Found, Known, Usage, Used, Visible, value_weight,
+};
 pub(crate) use dated::DatedList;
 pub(crate) use digest::fingerprint;
 pub(crate) use hearing::Cut;
@@ -74,8 +81,8 @@ pub(crate) use names::{check_storable_name, is_storable_name};
 pub(crate) use namespace::Namespace;
 pub(crate) use protection::Protection;
 pub use rows::RowCursor;
+pub(crate) use service::EXPIRY_GRACE_MS;
 pub use service::Service;
-pub(crate) use service::{Counts, EXPIRY_GRACE_MS};
 pub(crate) use settings::Settings;
 pub(crate) use slot::Arrival;
 pub use slot::Slot;
@@ -93,6 +100,7 @@ use crate::model::command::Cause;
 use crate::model::fact::{Age, Fact};
 use crate::model::kind::RowKind;
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
+use addresses::Addresses;
 use hearing::Hearing;
 use held::Held;
 use leases::Leases;
@@ -128,6 +136,8 @@ pub struct Registry {
     unlisted: Unlisted,
     /// Finds an instance whose client has written its host in another form than a request does.
     spellings: Spellings,
+    /// Finds the instances of all services by their address.
+    addresses: Addresses,
     /// The instances that open connections to this node have registered.
     held: Held,
     /// Number of services in all namespaces.
@@ -428,17 +438,9 @@ impl Registry {
         heard_ms > 0 && heard_ms >= self.began_ms.load(Ordering::Relaxed)
     }
 
-    /// Counts the ephemeral instances whose clients have given no sign of life since this process began. This looks at
-    /// every instance.
-    pub fn unheard_count(&self) -> usize {
-        let mut count = 0;
-        for service in self.services() {
-            service.any(|slot| {
-                count += usize::from(slot.is_ephemeral() && !self.is_heard(&service, slot));
-                false
-            });
-        }
-        count
+    /// Counts the ephemeral instances of a service whose clients have given no sign of life since this process began.
+    pub fn unheard_in(&self, service: &Service) -> usize {
+        service.slots().iter().filter(|slot| slot.is_ephemeral() && !self.is_heard(service, slot)).count()
     }
 
     /// Corrects all times after this process was suspended, for example because a laptop was closed. The suspension
@@ -481,7 +483,7 @@ impl Registry {
                 self.unlisted.remove(&key);
                 self.note_spelling(&key, true);
                 let service = found.service.unwrap_or_else(|| self.ensure_service(&key.service));
-                let (slot, before) = service.put(&key, found.slot, instance, now_ms, renew, &self.maintenances);
+                let (slot, before) = service.put(&key, found.slot, instance, now_ms, renew, self);
                 if matches!(before, Before::Missing) {
                     self.instances.fetch_add(1, Ordering::Relaxed);
                 }
@@ -536,7 +538,7 @@ impl Registry {
     /// Removes an instance from its service, so that clients no longer see it.
     fn take_out(&self, key: &InstanceKey, found: Lookup) -> Option<Change> {
         let service = found.service.or_else(|| self.find_service(&key.service))?;
-        let slot = service.remove(key, found.slot)?;
+        let slot = service.remove(key, found.slot, &self.addresses)?;
         self.instances.fetch_sub(1, Ordering::Relaxed);
         self.held.note_removal(key);
         self.note_origin(&slot, false);

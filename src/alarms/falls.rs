@@ -69,6 +69,8 @@ impl Falls {
         let at_once = self.all().filter(|known| known.at_ms.abs_diff(fall.at_ms) < MOMENT_MS).count();
         if at_once < Fall::MAX_AT_ONCE {
             let index = self.marks.partition_point(|(known, _)| known.at_ms <= fall.at_ms);
+            // In a mass failure, every service has marks.
+            self.marks.reserve_exact(1);
             self.marks.insert(index, (fall.clone(), is_hearsay));
         }
         // Harmless falls make room first, so that a large deploy hides no crash loop.

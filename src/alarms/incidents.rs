@@ -24,7 +24,6 @@ mod suspects;
 mod tests;
 mod watch;
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -55,7 +54,7 @@ const TICK: Duration = Duration::from_millis(500);
 const COMPARE_TICKS: u64 = 4;
 /// The node looks for empty services with subscribers this many times within `outage_ms`, so every 5 s by default.
 const DEMAND_CHECKS: u64 = 6;
-/// Subscribers are named for at most this many services, because each service needs a search of all subscribers.
+/// Subscribers are named for at most this many services, because each of them may have thousands.
 const NAMED_SERVICES: usize = 20;
 /// Applications have this many times `outage_ms` to start in any order.
 const PATIENCE_TIMES: u64 = 10;
@@ -183,15 +182,14 @@ pub(crate) fn sights(node: &impl Node, keys: &[ServiceKey]) -> Vec<Sight> {
     let incidents = &node.alarms().incidents;
     let now = now(node);
     let mut sights = incidents.board.lock().sights(node.registry(), keys, now);
-    let (counts, mut named): (HashMap<ServiceKey, usize>, _) = (node.push().counts().into_iter().collect(), 0);
+    let mut named = 0;
     for Sight { service: key, subscribers, waiting, state, listened, .. } in &mut sights {
-        *subscribers = counts.get(key).copied().unwrap_or_default();
+        *subscribers = node.push().count_of(key);
         named += usize::from(*subscribers > 0);
         if *subscribers > 0 && named <= NAMED_SERVICES {
-            let all = node.push().subscribers(&key.namespace, key.group(), key.plain_name()).into_iter();
+            let all = node.push().subscribers_of(key).into_iter();
             waiting.extend(
-                all.filter(|one| one.service == *key.name)
-                    .take(NAMED_SUBSCRIBERS)
+                all.take(NAMED_SUBSCRIBERS)
                     .map(|one| if is_app_name(&one.app) { format!("{:.60} ({})", one.app, one.ip) } else { one.ip }),
             );
         }
@@ -265,7 +263,7 @@ pub(crate) async fn run(node: Arc<impl Node>) {
         let look = move || look(&*looking, wants_all, checks_demands).unwrap_or_default();
         // An idle node keeps no thread for this.
         let may_have_demands = checks_demands && node.push().subscription_count() + node.push().streams().count() > 0;
-        let is_idle = !may_have_demands && !journal.has_reports() && !incidents.board.lock().is_busy;
+        let is_idle = !may_have_demands && !journal.has_reports() && !incidents.board.lock().is_busy();
         let keys = if is_idle { Vec::new() } else { spawn_blocking(look).await.unwrap_or_default() };
         let may_lack_outage = wants_all && (incidents.is_prompted.swap(false, Relaxed) || !was_settled);
         if !keys.is_empty() || (may_lack_outage && node.is_member()) {

@@ -115,6 +115,11 @@ pub(crate) fn may(app: &App, admitted: &Admitted, action: Action, key: &Key) -> 
     admitted.would_have(app, Access::Configuration(action), || Names::of_configuration(key))
 }
 
+/// Whether the caller may read every configuration of a namespace.
+pub(super) fn reads_all(app: &App, admitted: &Admitted, namespace: &str) -> bool {
+    admitted.would_have(app, Access::Configuration(Action::Read), || Names::group(namespace, "*"))
+}
+
 /// Fails unless the caller has the right for `action` on a key. Only a current node knows that a right is missing.
 pub(crate) fn require(app: &App, admitted: &Admitted, action: Action, key: &Key) -> Result<()> {
     require_access(app, admitted, Access::Configuration(action), || Names::of_configuration(key))

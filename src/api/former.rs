@@ -101,9 +101,9 @@ fn count(app: &App) -> Census {
         let heard = app.push.recipients(&service).into_iter().filter(|one| one.is_connected || one.has_list);
         heard.for_each(|one| add(topic, one.ip));
     }
-    let listeners =
-        app.push.listeners().describe(None, |key, who, _| Some((of_configuration(key), who.reader.address)));
-    listeners.into_iter().for_each(|(topic, ip)| add(topic, ip));
+    for listener in app.push.listeners().all(|_| true) {
+        listener.cached().iter().for_each(|(key, _)| add(of_configuration(key), listener.identity().reader.address));
+    }
     census
 }
 

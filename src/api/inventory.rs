@@ -1,7 +1,7 @@
 //! Says which services and instances there are, for the commands `services`, `offline` and `online`.
 //!
 //! Unlike the lists of clients, these answers include offline instances, no protect threshold changes them, and a wrong
-//! name raises no alarm. Each may look at all instances of a namespace, so it is slow work.
+//! name raises no alarm. Each is slow work.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,9 +14,8 @@ use super::{Admitted, App, maintenances};
 use crate::alarms::misses;
 use crate::auth::access::{Names, READ, READ_NAMESPACE};
 use crate::error::{Error, Result};
-use crate::model::address::is_same;
 use crate::model::journal::{Kind, Subject};
-use crate::model::{Metadata, ServiceKey, is_app_name};
+use crate::model::{ServiceKey, is_app_name};
 use crate::wire::inventory::{self as shape, Found, Name, ServiceCounts, Subscriber};
 
 /// The services of a namespace, or of one of its groups. The caller has been admitted for all of them.
@@ -42,7 +41,7 @@ pub(crate) fn list(app: &App, admitted: &Admitted, scope: &Scope) -> Result<Vec<
     for service in scope.services(app, admitted)? {
         let counts = ServiceCounts {
             service: name_of(service.key()),
-            usable_instances: service.count_usable(|_| true),
+            usable_instances: service.counts().usable,
             instances: service.len(),
             maintenances: Vec::new(),
         };
@@ -61,17 +60,14 @@ pub(crate) fn list(app: &App, admitted: &Admitted, scope: &Scope) -> Result<Vec<
 
 /// Returns the instances at a host in any of its spellings, on one port or on all.
 pub(crate) fn at(app: &App, admitted: &Admitted, scope: &Scope, host: &str, port: Option<i32>) -> Result<Vec<Found>> {
-    let mut found = Vec::new();
-    for service in scope.services(app, admitted)? {
-        let name = || name_of(service.key());
-        let there = service.slots().into_iter().filter(|slot| is_at(slot, host, port));
-        found.extend(describe_all(there.collect()).into_iter().map(|instance| Found { service: name(), instance }));
-    }
-    Ok(found)
-}
-
-fn is_at(slot: &Slot, host: &str, port: Option<i32>) -> bool {
-    port.is_none_or(|port| port == slot.port()) && is_same(host, slot.ip())
+    check_loaded(app)?;
+    let selection = services::select(app, admitted, &scope.namespace, scope.group.as_deref());
+    let mut there = app.registry.at(host, port);
+    there.retain(|(service, _)| *service.key().namespace == *scope.namespace && selection.contains(service));
+    Ok(there
+        .iter()
+        .map(|(service, slot)| Found { service: name_of(service.key()), instance: describe(slot) })
+        .collect())
 }
 
 /// Returns a service with an instance at an address that the caller may read, in `namespace` or else in any other.
@@ -82,13 +78,10 @@ pub(crate) fn service_at(
     host: &str,
     port: Option<i32>,
 ) -> Option<Name> {
-    let has_it = |service: &Arc<Service>| {
-        service.any(|slot| is_at(slot, host, port)) && admitted.would_have(app, READ, || Names::of(service.key()))
-    };
-    let found = services::all(app).into_iter().filter(has_it);
-    found
-        .min_by_key(|service| (*service.key().namespace != *namespace, service.key().clone()))
-        .map(|one| name_of(one.key()))
+    let found = app.registry.at(host, port);
+    let keys = found.iter().map(|(service, _)| service.key());
+    let readable = keys.filter(|key| admitted.would_have(app, READ, || Names::of(key)));
+    readable.min_by_key(|key| *key.namespace != *namespace).map(name_of)
 }
 
 /// Describes a service if it exists or has a maintenance. The `replies` name its subscribers.
@@ -134,23 +127,23 @@ fn named(Subject { namespace, group, name, .. }: Subject) -> Name {
     Name { namespace_id: namespace, group_name: group, name }
 }
 
-pub(super) fn describe_all(mut slots: Vec<Arc<Slot>>) -> Vec<shape::Instance> {
+fn describe_all(mut slots: Vec<Arc<Slot>>) -> Vec<shape::Instance> {
     slots.sort_unstable_by(|a, b| (a.ip(), a.port(), a.cluster()).cmp(&(b.ip(), b.port(), b.cluster())));
-    let describe = |slot: &Arc<Slot>| {
-        let instance = slot.shown();
-        let pairs = instance.metadata.iter().flat_map(Metadata::iter);
-        shape::Instance {
-            ip: slot.ip().to_owned(),
-            port: slot.port(),
-            cluster_name: slot.cluster().to_string(),
-            ephemeral: slot.is_ephemeral(),
-            usable: instance.is_usable(),
-            healthy: instance.healthy,
-            enabled: instance.enabled,
-            maintenance: slot.is_under_maintenance(),
-            weight: instance.weight,
-            metadata: pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-        }
-    };
-    slots.iter().map(describe).collect()
+    slots.iter().map(|slot| describe(slot)).collect()
+}
+
+pub(super) fn describe(slot: &Slot) -> shape::Instance {
+    let instance = slot.shown();
+    shape::Instance {
+        ip: slot.ip().to_owned(),
+        port: slot.port(),
+        cluster_name: slot.cluster().to_string(),
+        ephemeral: slot.is_ephemeral(),
+        usable: instance.is_usable(),
+        healthy: instance.healthy,
+        enabled: instance.enabled,
+        maintenance: slot.is_under_maintenance(),
+        weight: instance.weight,
+        metadata: instance.metadata.clone().unwrap_or_default(),
+    }
 }

@@ -27,6 +27,8 @@ use crate::model::maintenance::{
 use crate::model::member::Member;
 use crate::model::plural::some_of;
 use crate::model::{InstanceKey, ServiceKey, format};
+use crate::net::work_queue::stopping;
+use crate::os::task::spawn_blocking;
 use crate::registry::{Service, Slot};
 use crate::wire::inventory::{self as shape, Found};
 use crate::wire::maintenance::{Changed, Omission, Share, Site};
@@ -78,16 +80,15 @@ struct Presence {
 type Presences = BTreeMap<ServiceKey, Presence>;
 
 /// Finds the services of `scope` that have an instance or a maintenance at `endpoint`, and that the caller may read.
+/// The first search is slow work.
 fn find(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Presences {
     let mut found = Presences::new();
-    let is_there = |slot: &Arc<Slot>| endpoint.covers(slot.ip(), slot.port());
-    let candidates = match scope {
-        Scope::Service(key) => Vec::from_iter(app.registry.find_service(key)),
-        Scope::Group { .. } => app.registry.services(),
-    };
-    for service in candidates.into_iter().filter(|service| scope.has(service.key()) && service.any(is_there)) {
-        let slots = service.slots().into_iter().filter(is_there).collect();
-        found.insert(service.key().clone(), Presence { service: Some(service), slots, maintenances: Vec::new() });
+    for (service, slot) in app.registry.at(&endpoint.host, endpoint.port) {
+        if scope.has(service.key()) {
+            let presence = found.entry(service.key().clone()).or_default();
+            presence.slots.push(slot);
+            presence.service = Some(service);
+        }
     }
     for (key, maintenance) in app.registry.maintenances().all() {
         let is_at_port = match (endpoint.port, key.endpoint.port) {
@@ -102,6 +103,15 @@ fn find(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> P
     }
     found.retain(|key, _| admitted.would_have(app, READ, || Names::of(key)));
     found
+}
+
+/// Does the slow part of the first [search](find) on another thread.
+async fn prepare(app: &App) -> Result<()> {
+    if app.registry.has_addresses() {
+        return Ok(());
+    }
+    let registry = app.registry.clone();
+    spawn_blocking(move || drop(registry.addresses())).await.map_err(|_| stopping())
 }
 
 impl Presence {
@@ -125,7 +135,7 @@ impl Presence {
     }
 }
 
-/// Describes all that `scope` has at an address. This looks at every instance, so it is slow work.
+/// Describes all that `scope` has at an address. This is slow work.
 pub(crate) fn site(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &Endpoint) -> Result<Site> {
     inventory::check_loaded(app)?;
     let may_serve = |member: &Member| absence(app, &member.address()).is_none();
@@ -137,10 +147,15 @@ pub(crate) fn site(app: &App, admitted: &Admitted, scope: &Scope, endpoint: &End
             other_namespaces.insert(key.namespace.to_string());
             continue;
         }
-        let usable_elsewhere = presence.usable_elsewhere(endpoint).count();
-        site.services.push(Share { service: name_of(&key), usable_here: presence.usable_here(), usable_elsewhere });
+        let usable = presence.service.as_ref().map_or(0, |service| service.counts().usable);
+        let usable_here = presence.usable_here();
+        site.services.push(Share {
+            service: name_of(&key),
+            usable_here,
+            usable_elsewhere: usable.saturating_sub(usable_here),
+        });
         site.maintenances.extend(presence.maintenances.iter().map(describe));
-        let instances = inventory::describe_all(presence.slots).into_iter();
+        let instances = presence.slots.iter().map(|slot| inventory::describe(slot));
         site.instances.extend(instances.map(|instance| Found { service: name_of(&key), instance }));
     }
     site.other_namespaces = other_namespaces.into_iter().collect();
@@ -191,6 +206,7 @@ pub(crate) async fn begin(
         return Err(Error::Input(format!("a reason may have {MAX_REASON_CHARS} characters")));
     }
     inventory::check_loaded(app)?;
+    prepare(app).await?;
     let address = admitted.address().unwrap_or(Ipv4Addr::LOCALHOST.into());
     let by = Signature { time_us: crate::commit::date_us(), user: admitted.user().cloned(), address };
     for _ in 0..MAX_ATTEMPTS {
@@ -222,6 +238,7 @@ pub(crate) async fn end(
     if waited_ms.is_none() && is_unsure(app, admitted) {
         return Err(admitted.standing().refusal());
     }
+    prepare(app).await?;
     let mut found = find(app, admitted, &scope, &endpoint);
     let mut changed = Changed::default();
     if let Some(waited_ms) = waited_ms {

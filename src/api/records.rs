@@ -9,7 +9,7 @@ use crate::commit::StoreStats;
 use crate::model::restart::Restart;
 use crate::telemetry::history::History;
 use events::Events;
-use summary::Summaries;
+use summary::Unheard;
 
 /// What the node records for the web console: its last restart, and samples of its counters.
 pub(crate) struct Console {
@@ -21,12 +21,12 @@ pub(crate) struct Console {
     pub history: History,
     /// Counters of the store.
     pub store: Arc<StoreStats>,
-    pub(crate) summaries: Summaries,
+    pub(crate) unheard: Unheard,
 }
 
 impl Console {
     /// Creates the records of a node that has just started.
     pub(crate) fn new(restart: Restart, events: Arc<Events>, store: Arc<StoreStats>) -> Self {
-        Self { restart, events, history: History::default(), store, summaries: Summaries::default() }
+        Self { restart, events, history: History::default(), store, unheard: Unheard::default() }
     }
 }

@@ -10,9 +10,12 @@ use std::sync::Arc;
 use crate::registry::{Namespace, Registry, Service};
 
 /// The services that a request selects, sorted by group and name.
+#[derive(Clone)]
 pub(crate) enum Selection {
     /// All services of this namespace whose names, in the form `group@@name`, start with this prefix.
     Prefix(Arc<Namespace>, String),
+    /// All services of this namespace that have an instance.
+    Populated(Arc<Namespace>),
     /// The services that are left after a filter was applied.
     Filtered(Vec<Arc<Service>>),
 }
@@ -34,19 +37,52 @@ impl Selection {
         Self::Filtered(services)
     }
 
+    /// Like [`filter`](Self::filter), for a test of the name `group@@name`. It only touches the services that pass.
+    pub(crate) fn filter_names(self, keep: impl Fn(&str) -> bool) -> Self {
+        let Self::Prefix(namespace, prefix) = &self else { return self.filter(|service| keep(&service.key().name)) };
+        let names = namespace.names(prefix).into_iter().filter(|name| keep(name));
+        Self::Filtered(names.filter_map(|name| namespace.service(&name)).collect())
+    }
+
+    /// Keeps only the services that have an instance.
+    pub(crate) fn populated(self) -> Self {
+        match self {
+            Self::Prefix(namespace, prefix) if prefix.is_empty() => Self::Populated(namespace),
+            other => other.filter(|service| !service.is_empty()),
+        }
+    }
+
+    /// Whether this service of the selection's namespace is selected.
+    pub(crate) fn contains(&self, service: &Service) -> bool {
+        match self {
+            Self::Prefix(_, prefix) => service.key().name.starts_with(prefix),
+            Self::Populated(_) => !service.is_empty(),
+            Self::Filtered(services) => services.binary_search_by(|one| one.key().cmp(service.key())).is_ok(),
+        }
+    }
+
     /// Number of selected services.
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::Prefix(namespace, prefix) => namespace.count(prefix),
+            Self::Populated(namespace) => namespace.populated(),
             Self::Filtered(services) => services.len(),
         }
     }
 
     /// Returns the selected services whose indexes are in `range`.
     pub(crate) fn page(&self, range: Range<usize>) -> Vec<Arc<Service>> {
+        self.page_of(range, |_| true)
+    }
+
+    /// Like [`page`](Self::page), for those that pass `test`. It may run under a lock, so it must be quick.
+    pub(crate) fn page_of(&self, range: Range<usize>, test: impl Fn(&Service) -> bool) -> Vec<Arc<Service>> {
         match self {
-            Self::Prefix(namespace, prefix) => namespace.page(prefix, range),
-            Self::Filtered(services) => services.iter().skip(range.start).take(range.len()).cloned().collect(),
+            Self::Prefix(namespace, prefix) => namespace.page(prefix, range, |_, service| test(service)),
+            Self::Populated(namespace) => namespace.page("", range, |_, service| !service.is_empty() && test(service)),
+            Self::Filtered(services) => {
+                services.iter().filter(|service| test(service)).skip(range.start).take(range.len()).cloned().collect()
+            }
         }
     }
 }

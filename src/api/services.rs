@@ -14,8 +14,8 @@ use crate::model::command::Command;
 use crate::model::{
     ClusterKey, ClusterSettings, GROUP_SEPARATOR, Metadata, Selector, ServiceKey, ServiceSettings, group_end,
 };
-use crate::registry::{Namespace, check_cluster_name};
-pub(crate) use crate::registry::{Protection, Service, ServiceView};
+use crate::registry::check_cluster_name;
+pub(crate) use crate::registry::{Counts, Namespace, Protection, Service, ServiceView};
 use crate::wire::filter::Filter;
 
 /// The name that selects the services of all groups.
@@ -122,11 +122,6 @@ pub(crate) fn check_cluster_key(app: &App, key: &ClusterKey) -> Result<()> {
 #[inline]
 pub(crate) fn find(app: &App, namespace: &str, name: &str) -> Option<Arc<Service>> {
     app.registry.service(namespace, name)
-}
-
-/// Returns the services of all namespaces.
-pub(crate) fn all(app: &App) -> impl IntoIterator<Item = Arc<Service>> {
-    app.registry.services()
 }
 
 /// The numbers of services and of their instances.

@@ -2,19 +2,22 @@
 //!
 //! It waits neither for peers nor for the disk, because operators ask when those fail.
 
+use std::sync::Arc;
+
 use super::incidents::{self, Form};
 use super::inventory::name_of;
 use super::{Admitted, App, backups, configurations, current, journal, maintenances, members, room, services};
 use crate::alarms::Node as _;
-use crate::auth::access::{Action, Names, READ};
+use crate::auth::access::{Action, Names, READ, READ_NAMESPACE};
 use crate::model::journal::{Kind, Subject};
 use crate::model::release;
 use crate::model::status::ServerStatus;
+use crate::registry::{self, Found, Service};
 use crate::wire::inventory::{Backups, Counts, Incident, Member, NodeAlert, Start, Status};
 use crate::wire::member::state_word;
 
 /// Returns the status. Its counts, incidents and maintenances are those that the caller may read, in one `namespace` or
-/// in all. This looks at every instance, so it is slow work.
+/// in all. For a caller who may only read parts of a namespace, this is slow work.
 pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Status {
     let reason = app.unready();
     Status {
@@ -64,16 +67,25 @@ fn all_members(app: &App) -> Vec<Member> {
 
 fn count(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Counts {
     let mut counts = Counts::default();
-    for service in services::namespaces(app, namespace).iter().flat_map(|one| one.page("", 0..usize::MAX)) {
-        if admitted.would_have(app, READ, || Names::of(service.key())) {
-            counts.services += 1;
-            counts.instances += service.len();
-            counts.usable_instances += service.count_usable(|_| true);
+    let mut add = |services: usize, of_instances: registry::Counts| {
+        counts.services += services;
+        counts.instances += of_instances.instances;
+        counts.usable_instances += of_instances.usable;
+    };
+    for one in services::namespaces(app, namespace) {
+        if admitted.would_have(app, READ_NAMESPACE, || Names::group(one.name(), "*")) {
+            add(one.count(""), one.counts());
+            continue;
         }
+        let may_read = |service: &&Arc<Service>| admitted.would_have(app, READ, || Names::of(service.key()));
+        one.services().iter().filter(may_read).for_each(|service| add(1, service.counts()));
     }
-    let keys = app.registry.configurations().list(namespace);
-    counts.configurations =
-        keys.iter().filter(|(key, _)| configurations::may(app, admitted, Action::Read, key)).count();
+    let table = app.registry.configurations();
+    for (id, count) in table.counts().into_iter().filter(|(id, _)| namespace.is_none_or(|wanted| *wanted == **id)) {
+        let may_read = |(key, _): &&Found| configurations::may(app, admitted, Action::Read, key);
+        let reads_all = configurations::reads_all(app, admitted, &id);
+        counts.configurations += if reads_all { count } else { table.list(Some(&id)).iter().filter(may_read).count() };
+    }
     counts
 }
 

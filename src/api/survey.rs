@@ -12,8 +12,9 @@
 pub(crate) mod clients;
 pub(crate) mod machines;
 pub(crate) mod report;
+pub(crate) mod users;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,13 +32,14 @@ use super::{Admitted, App};
 use crate::alarms::incidents::Sight;
 use crate::alarms::notifications::Progress;
 use crate::cluster::peer::{Bounds, Outgoing, Peers};
+use crate::model::ServiceKey;
 use crate::model::check::FailedCheck;
 use crate::model::configuration::Key;
 use crate::model::member::State;
 use crate::wire::json;
 use crate::wire::push::Subscriber;
 use clients::Connection;
-use machines::{Host, User};
+use machines::ByHost;
 pub(crate) use report::Question;
 use report::Report;
 
@@ -63,11 +65,12 @@ pub(crate) enum Gap {
 #[derive(Default)]
 pub(crate) struct Survey {
     pub(crate) subscribers: Vec<(Arc<str>, Subscriber)>,
-    /// The numbers of subscribers, by the grouped names of their services.
-    pub(crate) subscriber_counts: HashMap<Arc<str>, usize>,
+    /// The numbers of the peers' subscribers, by the grouped names of their services.
+    subscriber_counts: HashMap<Arc<str>, usize>,
     /// The clients that have registered an instance.
     pub(crate) clients: Vec<(Arc<str>, Connection)>,
-    pub(crate) machines: BTreeMap<Host, Vec<(Arc<str>, User)>>,
+    /// These are only the clients of the peers.
+    pub(crate) machines: ByHost,
     pub(crate) failed_check: Option<(Arc<str>, FailedCheck)>,
     pub(crate) listeners: Vec<(Arc<str>, Listening)>,
     /// The listeners from before the start of a member that are not back. `None` stands for unknown ones.
@@ -76,12 +79,19 @@ pub(crate) struct Survey {
     /// Those of this node come first.
     pub(super) returns: Vec<(Arc<str>, returns::Sighting)>,
     pub(super) wanted_clients: Clients,
+    /// The number of connections that `wanted_clients` leaves out.
+    pub(super) client_count: usize,
     pub(super) sights: Vec<Sight>,
     pub(crate) loads: Vec<(Arc<str>, Load)>,
     pub(crate) gaps: Vec<(Arc<str>, Gap)>,
 }
 
 impl Survey {
+    /// Returns the number of subscribers of a service, after [`Question::SubscriberCounts`] about its namespace.
+    pub(crate) fn subscriber_count(&self, app: &App, key: &ServiceKey) -> usize {
+        self.subscriber_counts.get(&key.name).copied().unwrap_or_default().saturating_add(app.push.count_of(key))
+    }
+
     fn add(&mut self, member: &Arc<str>, report: Report) {
         self.subscribers.extend(report.subscribers.into_iter().map(|one| (member.clone(), one)));
         for (service, count) in report.subscriber_counts {
@@ -93,6 +103,7 @@ impl Survey {
         for (id, client) in report.wanted_clients {
             self.wanted_clients.entry(id).or_default().join(client);
         }
+        self.client_count = self.client_count.saturating_add(report.client_count);
         self.awaited_listeners.extend(report.awaited_listeners);
         self.withdrawals.extend(report.withdrawals.into_iter().map(|one| (member.clone(), one)));
         self.returns.extend(report.returns.into_iter().map(|one| (member.clone(), one)));
@@ -178,10 +189,9 @@ impl Replies {
     /// Joins the reports of the peers with that of this node. This may take many milliseconds.
     pub(crate) fn join(self, app: &App) -> Survey {
         let mut survey = Survey::default();
-        let own = app.members.own().address().into();
-        survey.add(&own, self.question.answer(app));
-        if let Question::Machines(wanted) = &self.question {
-            survey.add(&own, Report { machines: wanted.in_registry(app), ..Report::default() });
+        // A page only needs this node's part for its rows, so it asks for that later.
+        if !matches!(self.question, Question::Machines(_) | Question::SubscriberCounts { .. }) {
+            survey.add(&app.members.own().address().into(), self.question.answer(app));
         }
         for (member, body) in self.bodies {
             match body.and_then(|body| serde_json::from_slice(&body).map_err(|_| Gap::Unsupported)) {

@@ -312,7 +312,8 @@ fn candidates(app: &App, pattern: &Pattern) -> impl Iterator<Item = Name> {
                 (false, ..) => String::new(),
             };
             let namespace = app.registry.namespace(&pattern.namespace);
-            services = namespace.map(|namespace| namespace.page(&prefix, 0..usize::MAX)).unwrap_or_default();
+            services =
+                namespace.map(|namespace| namespace.page(&prefix, 0..usize::MAX, |_, _| true)).unwrap_or_default();
         }
         (Kind::Configurations, _) => configurations = app.registry.configurations().list(Some(&pattern.namespace)),
     }

@@ -31,7 +31,7 @@ impl Swings {
         let (taken, returned): (Vec<&&Arc<Slot>>, Vec<_>) = moved.partition(|slot| slot.is_under_maintenance());
         if taken.len() + returned.len() > 1 {
             self.all.entry(service.number()).or_insert_with(|| {
-                (service.key().clone(), Swing::new(service.count_usable(|_| true) + taken.len() - returned.len()))
+                (service.key().clone(), Swing::new(service.counts().usable + taken.len() - returned.len()))
             });
         }
     }
@@ -61,7 +61,7 @@ impl Swings {
             return;
         }
         let (_, swing) = self.all.entry(service.number()).or_insert_with(|| {
-            let usable = service.count_usable(|_| true) + usize::from(was_usable) - usize::from(is_usable);
+            let usable = service.counts().usable + usize::from(was_usable) - usize::from(is_usable);
             (service.key().clone(), Swing::new(usable))
         });
         swing.step(is_usable, slot.is_ephemeral(), at_ms);

@@ -249,9 +249,7 @@ fn resources(view: &View) -> Vec<(String, String)> {
         let tenant = if id == DEFAULT_NAMESPACE { "" } else { &id };
         all.extend(scopes.map(|(scope, text)| (format!("{tenant}:*:{scope}"), fill(text, &[&name]))));
     }
-    let mut keys = configurations::stored::everywhere(view);
-    keys.sort_by_key(|key| key.namespace() != view.namespace);
-    for key in keys.iter().take(MAX_OFFERED) {
+    for key in configurations::stored::first_keys(view, MAX_OFFERED) {
         let name = format!("{}/{}/{}", view.labels.shown(key.namespace()), key.group(), key.data_id());
         all.push((format!("{}:{}:config/{}", key.tenant(), key.group(), key.data_id()), name));
     }

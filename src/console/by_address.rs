@@ -25,18 +25,9 @@ pub(super) fn is_address(text: &str) -> bool {
 
 pub(super) fn draw(view: &View, address: &str) -> Content {
     let words = view.words;
-    let mut found: Vec<(Arc<Service>, Arc<Slot>)> = Vec::new();
-    let mut service_count = 0;
-    for service in api::services::all(&view.app) {
-        let mut slots = service.slots();
-        slots.retain(|slot| slot.is_at(address));
-        if slots.is_empty() || !view.may_for(READ, service.key()) {
-            continue;
-        }
-        slots.sort_unstable_by(|a, b| (a.ip(), a.port(), a.cluster()).cmp(&(b.ip(), b.port(), b.cluster())));
-        service_count += 1;
-        found.extend(slots.into_iter().map(|slot| (service.clone(), slot)));
-    }
+    let mut found = api::instances::lists::at(&view.app, address);
+    found.retain(|(service, _)| view.may_for(READ, service.key()));
+    let service_count = found.chunk_by(|one, next| Arc::ptr_eq(&one.0, &next.0)).count();
     let (shown, footer) = paginate(view, &found);
     let has_actions = shown.iter().any(|(service, _)| view.may_for(WRITE, service.key()));
     let heads = html! {
@@ -71,7 +62,7 @@ pub(super) fn draw(view: &View, address: &str) -> Content {
 fn row(view: &View, service: &Service, slot: &Slot, has_actions: bool) -> Markup {
     let key = service.key();
     let (words, instance, port) = (view.words, slot.shown(), slot.port().to_string());
-    let toggle = online::Toggle::new(view, key, service.count_usable(|_| true), slot, &instance);
+    let toggle = online::Toggle::new(view, key, service.counts().usable, slot, &instance);
     let may_write = has_actions && view.may_for(WRITE, key);
     let kind = if slot.is_ephemeral() { "ephemeral" } else { "persistent" };
     html! {

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 use super::service::instances::state_of;
 use super::services::time_since;
-use super::table::{filters, needed_rows, paginate, search_field, table};
+use super::table::{filters, needed_rows, open_rows, paginate, search_field, table};
 use super::view::View;
 use super::widgets::{DATE_AND_TIME, Severity, application, element_id, number, status, time};
 use super::words::{Words, fill};
@@ -16,10 +16,11 @@ use super::{Content, Status, configurations, gaps, instance};
 use crate::api;
 use crate::api::survey::Question;
 use crate::api::survey::clients::{Connection, Visible};
-use crate::api::survey::machines::{Host, Machines, Used, User};
+use crate::api::survey::machines::{Machines, Page};
+use crate::api::survey::users::{Used, User};
 use crate::auth::Area;
 use crate::auth::access::READ_ALL;
-use crate::model::address::ip_in;
+use crate::model::address::{Host, ip_in};
 use crate::model::pattern::Part;
 use crate::model::plural::first_of;
 use crate::model::{DEFAULT_GROUP, ServiceKey, is_app_name};
@@ -31,14 +32,18 @@ const MAX_NAMED: usize = 3;
 type Users = [(Arc<str>, User)];
 
 pub(super) fn question(view: &View) -> Question {
+    Question::Machines(wanted(view))
+}
+
+fn wanted(view: &View) -> Machines {
     let has_idle = view.may_for(READ_ALL, &ServiceKey::new("*", ""));
-    Question::Machines(Machines {
+    Machines {
         visible: Visible { namespace: view.namespace.as_str().into(), has_idle },
         reader: view.user.clone().filter(|_| view.app.auth.guards(Area::Console)),
         only: view.params().given("ip").map(host_in),
-        // A machine may match by a client of another member, so no member can filter by itself.
+        // A machine may match by a client of another member, so no peer can filter by itself.
         limit: if filter(view).is_empty() { needed_rows(view) } else { usize::MAX },
-    })
+    }
 }
 
 /// Returns the machine of an address, which may have a port as that of a connection has.
@@ -57,9 +62,9 @@ pub(super) fn draw(view: &View) -> Content {
     }
     let text = filter(view);
     let part = Part::new(&text);
-    let mut all: Vec<_> = view.survey.machines.iter().collect();
-    all.retain(|(_, users)| text.is_empty() || users.iter().any(|(_, user)| matches(user, &part)));
-    let (shown, footer) = paginate(view, &all);
+    let Page { total, machines: shown, left_out } =
+        wanted(view).page(&view.app, &view.survey.machines, &part, |total| open_rows(view, total).0);
+    let (_, footer) = open_rows(view, total);
     let nobody = if text.is_empty() { words.no_clients } else { words.no_client_matches };
     let heads = html! { th { (words.machine) } th { (words.registers) } th { (words.subscribes_to) } th { (words.listens_to) } };
     let main = html! {
@@ -68,33 +73,12 @@ pub(super) fn draw(view: &View) -> Content {
         section.card.clients {
             @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (gaps::nobody(view, nobody)) } } }
             @else {
-                (table(heads, html! { @for (host, users) in shown { (row(view, host, users, &part)) } }))
+                (table(heads, html! { @for (host, users) in &shown { (row(view, host, users, left_out.get(host), &part)) } }))
                 footer { (footer) }
             }
         }
     };
     Content::new(words.clients, main)
-}
-
-fn matches(user: &User, part: &Part) -> bool {
-    part.is_in(&user.host.to_string())
-        || (is_app_name(&user.app) && part.is_in(&user.app))
-        || part.is_in(&user.agent)
-        || user.connection.is_some_and(|(address, _)| part.is_in(&address.to_string()))
-        || user.uses.iter().any(|(used, _)| has_name(used, part))
-}
-
-fn has_name(used: &Used, part: &Part) -> bool {
-    let (name, group) = names(used);
-    part.is_in(name) || part.is_in(group)
-}
-
-fn names(used: &Used) -> (&str, &str) {
-    match used {
-        Used::Instance(key) => (key.service.plain_name(), key.service.group()),
-        Used::Service(key) => (key.plain_name(), key.group()),
-        Used::Configuration(key) => (key.data_id(), key.group()),
-    }
 }
 
 /// Returns the place of a kind among the columns, and its name.
@@ -106,7 +90,8 @@ fn relation(words: &Words, used: &Used) -> (usize, &'static str) {
     }
 }
 
-fn row(view: &View, host: &Host, users: &Users, part: &Part) -> Markup {
+/// Draws a machine. If some of its connections are `left_out`, it may use more than is known here.
+fn row(view: &View, host: &Host, users: &Users, left_out: Option<&usize>, part: &Part) -> Markup {
     let (words, href) = (view.words, href(view, host));
     // The machine is only up to date if all its clients are.
     let mut uses = BTreeMap::new();
@@ -114,12 +99,13 @@ fn row(view: &View, host: &Host, users: &Users, part: &Part) -> Markup {
         *uses.entry(used).or_insert(true) &= is_current;
     }
     let mut uses: Vec<_> = uses.into_iter().collect();
-    uses.sort_by_cached_key(|(used, is_current)| (!has_name(used, part), *is_current));
+    uses.sort_by_cached_key(|(used, is_current)| (!used.as_use().has_name(part), *is_current));
     let cell = |column: usize, label: &str| {
         let all: Vec<_> = uses.iter().filter(|(used, _)| relation(words, used).0 == column).collect();
         html! { td.long data-label=(label) { ul {
             @for (used, is_current) in all.iter().take(MAX_NAMED) { li { (link(view, used)) " " (state(view, used, *is_current)) } }
-            @if all.len() > MAX_NAMED { li { a href=(href) { (fill(words.and_more, &[&number(all.len() - MAX_NAMED)])) } } }
+            @if left_out.is_some() { li { a href=(href) { "…" } } }
+            @else if all.len() > MAX_NAMED { li { a href=(href) { (fill(words.and_more, &[&number(all.len() - MAX_NAMED)])) } } }
         } } }
     };
     let apps = users.iter().map(|(_, user)| &*user.app).filter(|name| is_app_name(name));
@@ -132,6 +118,7 @@ fn row(view: &View, host: &Host, users: &Users, part: &Part) -> Markup {
                 a.mono href=(href) { (host) } " " (some_of(apps))
                 small { (some_of(agents)) }
                 @if !members.is_empty() { small { (words.connected_to) " " (members) } }
+                @if let Some(count) = left_out { small { a href=(href) { (fill(words.more_connections, &[&number(*count)])) } } }
             }
             (cell(0, words.registers)) (cell(1, words.subscribes_to)) (cell(2, words.listens_to))
         }
@@ -157,7 +144,7 @@ fn link(view: &View, used: &Used) -> Markup {
         }
         Used::Configuration(key) => configurations::listeners::href(view, key),
     };
-    let (name, group) = names(used);
+    let (name, group) = used.as_use().names();
     html! {
         @if let Some(href) = href { a href=(href) { (name) } } @else { (name) }
         @if let Used::Instance(key) = used { " " small.whole { ":" (key.port) } }
@@ -204,8 +191,9 @@ pub(super) fn facts(view: &View, member: &str, client: &Connection) -> Markup {
 
 fn one_machine(view: &View, host: &Host) -> Content {
     let words = view.words;
+    let machines = wanted(view).one(&view.app, &view.survey.machines);
     let mut all = Vec::new();
-    for (member, user) in view.survey.machines.values().flatten() {
+    for (member, user) in machines.values().flatten() {
         all.extend(user.uses.iter().map(|used| (Some(used), user, member)));
         if user.uses.is_empty() {
             all.push((None, user, member));

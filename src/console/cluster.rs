@@ -123,11 +123,17 @@ type Owned = (usize, usize);
 
 /// Returns how many services and instances each member owns. The keys are the addresses of the members.
 fn count_owned(view: &View) -> HashMap<Arc<str>, Owned> {
+    let namespaces = view.populated();
+    if !view.app.is_member() {
+        let sums =
+            namespaces.iter().fold((0, 0), |sums, one| (sums.0 + one.count(""), sums.1 + one.counts().instances));
+        return HashMap::from([(view.app.members.own().address().into(), sums)]);
+    }
     let (owner_of, mut owned) = (owners(&view.app), HashMap::<Arc<str>, Owned>::new());
-    for summary in view.summaries().iter() {
-        let (services, instances) = owned.entry(owner_of(&summary.service.key().name)).or_default();
+    for service in namespaces.iter().flat_map(|namespace| namespace.services()) {
+        let (services, instances) = owned.entry(owner_of(&service.key().name)).or_default();
         *services += 1;
-        *instances += summary.counts.instances;
+        *instances += service.len();
     }
     owned
 }

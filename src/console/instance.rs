@@ -18,8 +18,8 @@ use crate::api;
 use crate::api::instances::lists::Slot;
 use crate::api::services::Service;
 use crate::api::survey::Question;
-use crate::api::survey::machines::Host;
 use crate::auth::access::READ_NAMESPACE;
+use crate::model::address::Host;
 use crate::model::{DEFAULT_CLUSTER, Instance, InstanceKey, Metadata};
 
 /// Returns the link to the page of an instance.
@@ -99,7 +99,7 @@ fn state(view: &View, service: &Service, slot: &Slot, instance: &Instance) -> Ma
                 h2 { (words.instance) }
                 @if view.may_write() { div.end {
                     (online::form(words))
-                    (online::Toggle::new(view, service.key(), service.count_usable(|_| true), slot, instance).button(words))
+                    (online::Toggle::new(view, service.key(), service.counts().usable, slot, instance).button(words))
                     (edits::button(view, slot, instance))
                 } }
             }

@@ -37,13 +37,9 @@ struct Row {
 /// Returns a row for each namespace. The public namespace comes first. The other namespaces that have a name follow in
 /// order of creation. Namespaces without a name come last, in order of their ids.
 fn rows(view: &View) -> Vec<Row> {
-    let summaries = view.summaries();
-    let mut counts: HashMap<&str, (usize, usize)> = HashMap::new();
-    for summary in summaries.iter() {
-        let (services, instances) = counts.entry(&summary.service.key().namespace).or_default();
-        *services += 1;
-        *instances += summary.counts.instances;
-    }
+    let populated = view.populated();
+    let mut counts: HashMap<&str, (usize, usize)> =
+        populated.iter().map(|one| (&**one.name(), (one.count(""), one.counts().instances))).collect();
     let configured = view.sight().with_configurations();
     for id in configured.keys() {
         counts.entry(id).or_default();

@@ -48,7 +48,7 @@ pub(super) fn draw(view: &View) -> Content {
             (tiles::draw(view, span))
             div.split {
                 (journal::recent(view))
-                @if view.summaries().is_empty() { (first_steps::draw(view)) }
+                @if view.populated().is_empty() { (first_steps::draw(view)) }
                 @else { (attention(view, &[], false)) }
             }
         } @else {
@@ -79,14 +79,13 @@ enum Concern<'a> {
 /// Draws the box "Needs attention". It lists the `incidents`, and then the services with unhealthy instances that the
 /// user may read, the most serious problems first. Unless it `has_pages`, it ends with a link to the rest.
 fn attention(view: &View, incidents: &[Incident], has_pages: bool) -> Markup {
-    let (words, summaries) = (view.words, view.summaries());
-    let mut troubled: Vec<_> =
-        summaries.iter().filter_map(|service| service.trouble().map(|trouble| (trouble, service))).collect();
+    let words = view.words;
     let listed: HashSet<_> = incidents.iter().map(|incident| &incident.service).collect();
-    troubled
-        .retain(|(_, summary)| !listed.contains(summary.service.key()) && view.may_for(READ, summary.service.key()));
-    troubled.sort_by_key(|(trouble, _)| *trouble);
-    let troubled = troubled.into_iter().map(|(trouble, summary)| Concern::Unhealthy(trouble, summary));
+    let mut unwell: Vec<_> = view.populated().iter().flat_map(|namespace| namespace.unwell()).collect();
+    unwell.retain(|service| !listed.contains(service.key()) && view.may_for(READ, service.key()));
+    let mut summaries: Vec<_> = unwell.into_iter().map(ServiceSummary::of).collect();
+    summaries.sort_by_key(|summary| summary.trouble);
+    let troubled = summaries.iter().filter_map(|summary| Some(Concern::Unhealthy(summary.trouble?, summary)));
     let all: Vec<_> = incidents.iter().map(Concern::Incident).chain(troubled).collect();
     let (shown, footer) = if has_pages {
         paginate(view, &all)
@@ -129,7 +128,7 @@ fn explain(view: &View, trouble: Trouble, summary: &ServiceSummary) -> String {
     let words = view.words;
     match trouble {
         Trouble::Dead => words.dead_effect.to_owned(),
-        Trouble::Unhealthy => fill(words.unhealthy_count, &[&number(summary.unhealthy())]),
+        Trouble::Unhealthy => fill(words.unhealthy_count, &[&number(summary.counts.unhealthy())]),
         Trouble::Protected => {
             let percent = |share: f64| (share * 100.0).round();
             let counts = (summary.counts.healthy, summary.counts.instances);

@@ -231,7 +231,7 @@ impl RestoredInstances {
         let console = view.console();
         let all = console.restart.restored.ephemeral;
         let expired = console.events.never_heard().min(all);
-        let unheard = console.summaries.latest(&view.app).unheard as u64;
+        let unheard = if expired < all { console.unheard.count(&view.app) as u64 } else { 0 };
         Self { all, expired, heard: all.saturating_sub(expired + unheard) }
     }
 

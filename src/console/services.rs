@@ -4,29 +4,93 @@
 //! list therefore shows the same rows again. When the search box contains an IP address, the page lists the instances
 //! with this address instead. Configurations whose names contain the text stand above the list.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use maud::{Markup, html};
 
 use super::form::{Dialog, field, hidden, metadata_field};
 use super::journal::incidents;
-use super::table::{Sorting, choice, filters, paginate, search_field, table};
+use super::table::{Sorting, choice, filters, needed_rows, paginate_first, search_field, table};
 use super::view::View;
 use super::widgets::{PLUS, Severity, badge, duration, element_id, health_bar, icon, number};
 use super::words::{Text, fill};
 use super::{Content, by_address, configurations};
+use crate::api;
 use crate::api::incidents::Form;
 use crate::api::records::summary::{ServiceSummary, Trouble};
+use crate::api::selection::Selection;
+use crate::api::services::{Namespace, Service};
 use crate::auth::access::READ;
 use crate::model::pattern::Part;
-use crate::model::{DEFAULT_GROUP, Metadata};
+use crate::model::{DEFAULT_GROUP, Metadata, group_name, plain_name};
 
 /// A service in the list.
-#[derive(Clone, Copy)]
-struct Line<'a> {
-    summary: &'a ServiceSummary,
+struct Line {
+    summary: ServiceSummary,
     /// The place of its incident among all, the most urgent first, and its form.
     incident: Option<(usize, Form)>,
+}
+
+/// The services of the namespace whose names pass the filters.
+struct Named {
+    /// Those that the registry has. It leaves out an empty one after a while, even if that has an incident.
+    present: Selection,
+    /// Those that have an incident or an unhealthy instance, the most urgent first.
+    urgent: Vec<Line>,
+    /// The number of services with an incident that the registry lacks, whatever their names are.
+    all_absent: usize,
+    /// The number of services in each of the [`STATES`].
+    counts: [usize; 4],
+}
+
+impl Named {
+    fn find(view: &View, name: &str, group: &str) -> Self {
+        let [of_name, of_group] = [name, group].map(Part::new);
+        let fits = |grouped: &str| of_name.is_in(plain_name(grouped)) && of_group.is_in(group_name(grouped));
+        let select = |admitted| api::services::select(&view.app, admitted, &view.namespace, None);
+        let mut present = view.admitted().map_or(Selection::Filtered(Vec::new()), select);
+        if !of_name.matches_all() || !of_group.matches_all() {
+            present = present.filter_names(fits);
+        }
+        let (incidents, mut urgent) = (incidents::current(view), Vec::new());
+        let (mut all_absent, mut absent) = (0, 0);
+        for (at, one) in incidents.iter().enumerate().filter(|(_, one)| *one.service.namespace == *view.namespace) {
+            let service = api::services::find(&view.app, &view.namespace, &one.service.name);
+            all_absent += usize::from(service.is_none());
+            if fits(&one.service.name) {
+                absent += usize::from(service.is_none());
+                let summary = service.map_or_else(|| ServiceSummary::of_absent(&one.service), ServiceSummary::of);
+                urgent.push(Line { summary, incident: Some((at, one.form)) });
+            }
+        }
+        let listed: HashSet<_> = incidents.iter().map(|one| &one.service).collect();
+        let unwell =
+            api::services::namespaces(&view.app, Some(&view.namespace)).into_iter().flat_map(|one| one.unwell());
+        let unwell = unwell.filter(|service| !listed.contains(service.key()) && fits(&service.key().name));
+        urgent.extend(unwell.map(|service| Line { summary: ServiceSummary::of(service), incident: None }));
+        urgent.sort_by_key(|line| (line.incident.map_or(usize::MAX, |(place, _)| place), line.summary.trouble));
+        let (all, populated) = (present.len() + absent, present.clone().populated().len());
+        let down = urgent.iter().filter(|line| line.summary.counts.instances == 0).count();
+        Self {
+            counts: [populated + down, urgent.len(), all.saturating_sub(populated), all],
+            present,
+            urgent,
+            all_absent,
+        }
+    }
+
+    /// Returns the first `limit` services in a state: the urgent ones, and then the others in the order of their names.
+    fn first(self, state: &StateFilter, limit: usize) -> Vec<Line> {
+        let Self { present, urgent: mut lines, .. } = self;
+        let urgent: HashSet<_> = lines.iter().map(|line| line.summary.service.key()).collect();
+        let is_calm =
+            |service: &Service| (state.includes)(false, service.is_empty()) && !urgent.contains(service.key());
+        let has_calm = [false, true].into_iter().any(|is_empty| (state.includes)(false, is_empty));
+        let calm = present.page_of(0..if has_calm { limit } else { 0 }, is_calm);
+        lines.retain(|line| (state.includes)(true, line.summary.counts.instances == 0));
+        lines.extend(calm.into_iter().map(|service| Line { summary: ServiceSummary::of(service), incident: None }));
+        lines
+    }
 }
 
 pub(super) fn draw(view: &View) -> Content {
@@ -36,39 +100,24 @@ pub(super) fn draw(view: &View) -> Content {
     if by_address::is_address(name) {
         return by_address::draw(view, name);
     }
-    let (summaries, incidents) = (view.summaries(), incidents::current(view));
-    let forms: HashMap<_, _> = incidents.iter().enumerate().map(|(at, one)| (&one.service, (at, one.form))).collect();
-    let present: HashSet<_> =
-        summaries.iter().map(|one| one.service.key()).filter(|key| forms.contains_key(key)).collect();
-    let absent: Vec<_> = incidents
-        .iter()
-        .filter(|one| !present.contains(&one.service))
-        .map(|one| ServiceSummary::of_absent(&one.service))
-        .collect();
-    let all = summaries.iter().chain(&absent).filter(|service| service.is_in(&view.namespace));
-    let all: Vec<_> =
-        all.map(|summary| Line { summary, incident: forms.get(summary.service.key()).copied() }).collect();
-    let instances: usize = all.iter().map(|line| line.summary.counts.instances).sum();
-    let [of_name, of_group] = [name, group].map(Part::new);
-    let mut named = all.clone();
-    named.retain(|Line { summary, .. }| {
-        let key = summary.service.key();
-        of_name.is_in(key.plain_name()) && of_group.is_in(key.group())
-    });
+    let named = Named::find(view, name, group);
+    let namespace = api::services::namespaces(&view.app, Some(&view.namespace)).pop();
+    let all = named.all_absent + namespace.as_ref().map_or(0, |namespace| namespace.count(""));
+    let instances = namespace.map_or(0, |namespace| namespace.counts().instances);
     // By default, the list leaves out services without instances, unless they are down. But somebody who searches
     // for a name also wants to find such a service.
     let default = if name.is_empty() { "active" } else { "all" };
     let state_name = params.optional("state", default);
     let [active, ..] = &STATES;
-    let state = STATES.iter().find(|state| state.name == state_name).unwrap_or(active);
-    let states = STATES.iter().map(|state| {
-        let count = named.iter().filter(|service| (state.includes)(service)).count();
-        (state.name, html! { ((state.text)(words)) small { (number(count)) } })
-    });
-    let mut matching: Vec<Line<'_>> = named.iter().copied().filter(|service| (state.includes)(service)).collect();
+    let counted = STATES.iter().zip(named.counts);
+    let (state, total) =
+        counted.clone().find(|(state, _)| state.name == state_name).unwrap_or((active, named.counts[0]));
+    let states = counted.map(|(state, count)| (state.name, html! { ((state.text)(words)) small { (number(count)) } }));
     let sorting = Sorting::read(view, "state");
-    sort(view, &mut matching, &sorting);
-    let (shown, footer) = paginate(view, &matching);
+    let is_by_urgency = sorting.column == "state" && !sorting.is_descending;
+    let mut lines = named.first(state, if is_by_urgency { needed_rows(view) } else { usize::MAX });
+    sort(view, &mut lines, &sorting);
+    let (shown, footer) = paginate_first(view, &lines, total);
     let fields = html! {
         (search_field(view, "q", 30, words.name_contains))
         (search_field(view, "group", 16, words.group))
@@ -78,7 +127,7 @@ pub(super) fn draw(view: &View) -> Content {
         div.head {
             div {
                 h1 { (words.services) }
-                p { (fill(words.services_in, &[&number(all.len()), &number(instances), &view.namespace_name()])) }
+                p { (fill(words.services_in, &[&number(all), &number(instances), &view.namespace_name()])) }
             }
             @if view.may_write() {
                 button.main type="button" data-opens="new" { (icon(PLUS)) (words.new_service) }
@@ -89,7 +138,7 @@ pub(super) fn draw(view: &View) -> Content {
         (configurations::found::draw(view, name))
         @if !name.is_empty() { (configurations::contents::offer(view, name)) }
         section.card #services {
-            @if shown.is_empty() { (nothing_found(view, all.is_empty(), name)) }
+            @if shown.is_empty() { (nothing_found(view, all == 0, name)) }
             @else { (services_table(view, &sorting, shown)) footer { (footer) } }
         }
     };
@@ -101,47 +150,42 @@ struct StateFilter {
     /// The value of the URL parameter `state` that selects this filter.
     name: &'static str,
     text: Text,
-    includes: fn(&Line<'_>) -> bool,
+    /// Decides by whether a service is urgent, and whether it is empty.
+    includes: fn(bool, bool) -> bool,
 }
 
 const STATES: [StateFilter; 4] = [
-    StateFilter {
-        name: "active",
-        text: |words| words.active,
-        includes: |line| line.summary.counts.instances > 0 || line.incident.is_some(),
-    },
-    StateFilter {
-        name: "unhealthy",
-        text: |words| words.unhealthy,
-        includes: |line| line.summary.trouble().is_some() || line.incident.is_some(),
-    },
-    StateFilter { name: "empty", text: |words| words.empty, includes: |line| line.summary.counts.instances == 0 },
-    StateFilter { name: "all", text: |words| words.all, includes: |_| true },
+    StateFilter { name: "active", text: |words| words.active, includes: |is_urgent, is_empty| is_urgent || !is_empty },
+    StateFilter { name: "unhealthy", text: |words| words.unhealthy, includes: |is_urgent, _| is_urgent },
+    StateFilter { name: "empty", text: |words| words.empty, includes: |_, is_empty| is_empty },
+    StateFilter { name: "all", text: |words| words.all, includes: |_, _| true },
 ];
 
-/// Sorts the services by the chosen column. Services with equal values stay in the order of their names.
-fn sort(view: &View, services: &mut [Line<'_>], sorting: &Sorting) {
+/// Sorts the services by the chosen column. Services with equal values are in the order of their names.
+fn sort(view: &View, lines: &mut [Line], sorting: &Sorting) {
+    fn by<K: Ord>(lines: &mut [Line], value: impl Fn(&Service) -> K) {
+        lines.sort_by(|a, b| a.summary.service.key().name.cmp(&b.summary.service.key().name));
+        lines.sort_by_cached_key(|line| value(&line.summary.service));
+    }
     match &*sorting.column {
-        "name" => services.sort_by_key(|Line { summary, .. }| summary.service.key().plain_name().to_lowercase()),
-        "group" => services.sort_by_key(|Line { summary, .. }| summary.service.key().group().to_lowercase()),
-        "clusters" => services.sort_by_key(|Line { summary, .. }| summary.counts.clusters),
-        "subscribers" => services.sort_by_key(|Line { summary, .. }| subscribers(view, summary)),
+        "name" => by(lines, |service| service.key().plain_name().to_lowercase()),
+        "group" => by(lines, |service| service.key().group().to_lowercase()),
+        "clusters" => by(lines, Service::cluster_count),
+        "subscribers" => by(lines, |service| subscribers(view, service)),
         // The column shows how long ago the last change was, so the latest change is the smallest value.
-        "changed" => services.sort_by_key(|Line { summary, .. }| u64::MAX - summary.counts.changed_ms),
-        _ => services.sort_by_key(|Line { summary, incident }| {
-            (incident.map_or(usize::MAX, |(place, _)| place), summary.trouble().is_none(), summary.trouble())
-        }),
+        "changed" => by(lines, |service| u64::MAX - service.changed_ms()),
+        _ => {}
     }
     if sorting.is_descending {
-        services.reverse();
+        lines.reverse();
     }
 }
 
-fn subscribers(view: &View, summary: &ServiceSummary) -> usize {
-    view.survey.subscriber_counts.get(&summary.service.key().name).copied().unwrap_or_default()
+fn subscribers(view: &View, service: &Service) -> usize {
+    view.survey.subscriber_count(&view.app, service.key())
 }
 
-fn services_table(view: &View, sorting: &Sorting, services: &[Line<'_>]) -> Markup {
+fn services_table(view: &View, sorting: &Sorting, services: &[Line]) -> Markup {
     let words = view.words;
     let head = |column, text, class| sorting.head(view, column, text, class);
     let heads = html! {
@@ -151,7 +195,7 @@ fn services_table(view: &View, sorting: &Sorting, services: &[Line<'_>]) -> Mark
     table(heads, html! { @for service in services { (row(view, service)) } })
 }
 
-fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
+fn row(view: &View, Line { summary, incident }: &Line) -> Markup {
     let class = if incident.is_some() { Severity::Bad.class() } else { row_class(summary) };
     let part = if incident.is_some() && summary.counts.instances == 0 { "timeline" } else { "" };
     let former_size = if let Some((_, Form::Reduced { size, .. })) = incident { *size } else { 0 };
@@ -161,7 +205,7 @@ fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
             td.long.name {
                 a href=(view.service_href(key, part)) { (key.plain_name()) } " "
                 @if let Some((_, form)) = incident { (incidents::mark(view, *form)) " " }
-                @match summary.trouble() {
+                @match summary.trouble {
                     Some(Trouble::Dead) if incident.is_none() => (badge(Severity::Bad, words.no_healthy)),
                     Some(Trouble::Protected) => (badge(Severity::Warn, words.protected)),
                     Some(Trouble::Dead | Trouble::Unhealthy) | None => {},
@@ -169,9 +213,9 @@ fn row(view: &View, Line { summary, incident }: &Line<'_>) -> Markup {
             }
             td.group { small { (key.group()) } }
             td { (health_bar(words, summary, former_size)) }
-            td.num data-label=(words.clusters) { (summary.counts.clusters) }
-            td.num data-label=(words.subscribers) { @match subscribers(view, summary) { 0 => (words.unknown), count => (number(count)) } }
-            td.num.soft data-label=(words.last_change) { (time_since(view, summary.counts.changed_ms)) }
+            td.num data-label=(words.clusters) { (summary.service.cluster_count()) }
+            td.num data-label=(words.subscribers) { @match subscribers(view, &summary.service) { 0 => (words.unknown), count => (number(count)) } }
+            td.num.soft data-label=(words.last_change) { (time_since(view, summary.service.changed_ms())) }
         }
     }
 }
@@ -187,7 +231,7 @@ pub(super) fn time_since(view: &View, changed_ms: u64) -> String {
 
 /// Returns the CSS class for the row of a service. It colours the left edge if the service has unhealthy instances.
 pub(super) fn row_class(service: &ServiceSummary) -> &'static str {
-    match service.trouble() {
+    match service.trouble {
         None => "",
         Some(Trouble::Protected) => Severity::Warn.class(),
         Some(Trouble::Dead | Trouble::Unhealthy) => Severity::Bad.class(),
@@ -214,16 +258,14 @@ fn new_service(view: &View) -> Markup {
 /// Draws the message for a search without results. If services with the name `sought` exist in other namespaces, the
 /// message links to them.
 fn nothing_found(view: &View, is_empty: bool, sought: &str) -> Markup {
-    let (words, summaries) = (view.words, view.summaries());
-    let part = Part::new(sought);
-    let mut other_namespaces: Vec<&str> = summaries
-        .iter()
-        .map(|summary| summary.service.key())
-        .filter(|key| !sought.is_empty() && *key.namespace != *view.namespace && part.is_in(key.plain_name()))
-        .filter(|key| view.may_for(READ, key))
-        .map(|key| &*key.namespace)
-        .collect();
-    other_namespaces.dedup();
+    let (words, part) = (view.words, Part::new(sought));
+    let has_it = |namespace: &Namespace| {
+        let found = namespace.page("", 0..usize::MAX, |name, _| part.is_in(plain_name(name)));
+        found.iter().any(|service| view.may_for(READ, service.key()))
+    };
+    let mut others = view.populated();
+    others.retain(|namespace| !sought.is_empty() && **namespace.name() != *view.namespace && has_it(namespace));
+    let other_namespaces: Vec<&str> = others.iter().map(|namespace| &**namespace.name()).collect();
     html! {
         div.empty {
             h2 { (words.nothing_found) }

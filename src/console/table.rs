@@ -23,8 +23,14 @@ pub(super) fn paginate<'r, T>(view: &View, rows: &'r [T]) -> (&'r [T], Markup) {
 
 /// Like [`paginate`], for a table of `total` rows of which only the [first ones](needed_rows) are at hand.
 pub(super) fn paginate_first<'r, T>(view: &View, rows: &'r [T], total: usize) -> (&'r [T], Markup) {
+    let (shown, footer) = open_rows(view, total);
+    (rows.get(shown.start..shown.end.min(rows.len())).unwrap_or_default(), footer)
+}
+
+/// Returns the indexes of the rows on the open page of a table of `total` rows, and its footer.
+pub(super) fn open_rows(view: &View, total: usize) -> (Range<usize>, Markup) {
     let paging = Paging::read(view);
-    (rows.get(paging.range(total)).unwrap_or_default(), paging.footer(view, total))
+    (paging.range(total), paging.footer(view, total))
 }
 
 /// Returns the number of rows up to the end of the open page.

@@ -10,7 +10,7 @@ use super::words::{CHINESE, ENGLISH, Words};
 use crate::api;
 use crate::api::namespaces::Sight;
 use crate::api::records::Console;
-use crate::api::records::summary::ServiceSummary;
+use crate::api::services::Namespace;
 use crate::api::survey::Survey;
 use crate::api::{Admitted, App};
 use crate::auth::Area;
@@ -180,16 +180,11 @@ impl View {
         self.may(WRITE)
     }
 
-    /// Returns the services of the namespaces in which the user has a right, with the numbers of their instances.
-    pub(super) fn summaries(&self) -> Arc<[ServiceSummary]> {
-        let (all, sight) = (self.console().summaries.latest(&self.app).services.clone(), self.sight());
-        if sight.has_all() {
-            return all;
-        }
-        let namespaces = all.chunk_by(|one, next| next.is_in(&one.service.key().namespace));
-        let is_seen =
-            |part: &&[ServiceSummary]| part.first().is_some_and(|one| sight.has(&one.service.key().namespace));
-        namespaces.filter(is_seen).flatten().cloned().collect()
+    /// Returns the namespaces that have a service, and in which the user has a right.
+    pub(super) fn populated(&self) -> Vec<Arc<Namespace>> {
+        let (mut all, sight) = (api::services::namespaces(&self.app, None), self.sight());
+        all.retain(|namespace| sight.has(namespace.name()));
+        all
     }
 }
 

@@ -101,7 +101,7 @@ pub(super) fn namespace_badge(view: &View, key: &ServiceKey) -> Markup {
 /// Draws the health of a service: a bar with the shares of healthy, unhealthy and offline instances, and the numbers.
 /// Instances that are missing from its minimum, or from its `former_size`, count as unhealthy ones.
 pub(super) fn health_bar(words: &Words, service: &ServiceSummary, former_size: usize) -> Markup {
-    let (serving, offline) = (service.counts.serving, service.offline());
+    let (serving, offline) = (service.counts.serving, service.counts.offline());
     let all = service.counts.instances.max(service.service.settings().minimum()).max(former_size);
     let unhealthy = all - serving - offline;
     // The braces `{}` give the `rect` element an end tag. Without one, the browser would put the next element inside it

@@ -1,28 +1,62 @@
 //! Lets operators and kits see the connected clients, and move them.
 
+use std::collections::{BTreeSet, HashSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::Grpc;
+use super::client::Client;
 use super::liveness::question;
 use crate::api::balance::{Destination, Open};
 use crate::api::configurations::listen;
-use crate::api::survey::clients::{Connection, Connections, Excerpt, Holder};
-use crate::api::survey::machines::{Host, Used, User};
-use crate::model::InstanceKey;
+use crate::api::services;
+use crate::api::survey::clients::{Choice, Connection, Connections, Excerpt, Holder};
+use crate::api::survey::users::{Glance, Test, Use, Used, User};
+use crate::model::address::Host;
 use crate::model::return_time::Rhythm;
 use crate::model::tie::{Subject, Tie};
+use crate::model::{InstanceKey, ServiceKey};
+use crate::push::streams::ClientInfo;
 
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
 const MAX_NAME_CHARS: usize = 200;
 
+fn source(info: &ClientInfo) -> SocketAddr {
+    SocketAddr::new(info.address.ip().to_canonical(), info.address.port())
+}
+
+impl Grpc {
+    fn chosen(&self, choice: Choice<'_>) -> Vec<Arc<Client>> {
+        let numbers: BTreeSet<u64> = match choice {
+            Choice::All => return self.all_clients(),
+            Choice::From(address) => {
+                let is_there = |client: &&Arc<Client>| client.outbox.client().map(source) == Some(address);
+                return self.clients.lock().values().filter(is_there).cloned().collect();
+            }
+            Choice::OfService(key) => {
+                let slots = services::find(&self.app, &key.namespace, &key.name).map(|service| service.slots());
+                let holders = slots.iter().flatten().flat_map(|slot| self.instances.holders(&slot.key(key)));
+                holders.map(|(number, _)| number).chain(self.app.push.streams().connections_of(key)).collect()
+            }
+            Choice::Holding(key) => self.instances.holders(key).into_iter().map(|(number, _)| number).collect(),
+        };
+        let clients = self.clients.lock();
+        numbers.iter().filter_map(|number| clients.get(number).cloned()).collect()
+    }
+}
+
 impl Connections for Grpc {
-    fn describe(&self) -> Box<dyn Iterator<Item = Connection> + '_> {
-        Box::new(self.all_clients().into_iter().filter_map(|client| {
+    fn count(&self) -> usize {
+        self.clients.lock().values().filter(|client| client.outbox.client().is_some()).count()
+    }
+
+    fn describe(&self, choice: Choice<'_>) -> Box<dyn Iterator<Item = Connection> + '_> {
+        Box::new(self.chosen(choice).into_iter().filter_map(|client| {
             let info = client.outbox.client()?;
             let instances = self.instances.of(client.number);
             Some(Connection {
-                address: SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
+                address: source(info),
                 host: Some(Host::of_client(client.address(), info.address.ip())),
                 app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
@@ -39,7 +73,7 @@ impl Connections for Grpc {
             let info = client.outbox.client()?;
             Some(Open {
                 number: client.number,
-                address: SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
+                address: source(info),
                 reported: client.address().to_canonical(),
                 app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
@@ -51,10 +85,39 @@ impl Connections for Grpc {
         open.collect()
     }
 
-    fn users(&self) -> Vec<User> {
-        let mut users = Vec::new();
+    fn glance(&self, visit: &mut dyn FnMut(&Glance<'_>)) {
         for client in self.all_clients() {
             let Some(info) = client.outbox.client() else { continue };
+            let uses_any = &|test: Test<'_>| {
+                client.outbox.any_service(|key| test(Use::Service(key)))
+                    || self.instances.any_service(client.number, |key| test(Use::Service(key)))
+                    || client.listener().is_some_and(|listener| listener.any(|key| test(Use::Configuration(key))))
+            };
+            let host = &Host::of_client(client.address(), info.address.ip());
+            visit(&Glance { host, source: Some(source(info)), app: info.app(), agent: &info.agent, uses_any });
+        }
+    }
+
+    fn sources_using(&self, test: Test<'_>) -> HashSet<SocketAddr> {
+        let (streams, has_service) = (self.app.push.streams(), |key: &ServiceKey| test(Use::Service(key)));
+        let mut numbers: HashSet<u64> = self.instances.connections_where(has_service).into_iter().collect();
+        numbers.extend(streams.services(has_service).iter().flat_map(|service| streams.connections_of(service)));
+        let listeners = self.app.push.listeners().numbers_where(|key| test(Use::Configuration(key)));
+        let listens = |client: &Client| client.listener().is_some_and(|one| listeners.contains(&one.number()));
+        let mut clients = self.all_clients();
+        clients.retain(|client| numbers.contains(&client.number) || (!listeners.is_empty() && listens(client)));
+        clients.iter().filter_map(|client| client.outbox.client().map(source)).collect()
+    }
+
+    fn users(&self, is_wanted: &mut dyn FnMut(&Host, SocketAddr) -> bool) -> Vec<User> {
+        let (mut users, mut clients) = (Vec::new(), self.all_clients());
+        clients.sort_by_cached_key(|client| client.number);
+        for client in clients {
+            let Some(info) = client.outbox.client() else { continue };
+            let host = Host::of_client(client.address(), info.address.ip());
+            if !is_wanted(&host, source(info)) {
+                continue;
+            }
             let mut uses: Vec<_> =
                 self.instances.of(client.number).into_iter().map(|key| (Used::Instance(key), true)).collect();
             let subscriptions = self.app.push.streams().subscriptions_of(&client.outbox);
@@ -66,13 +129,10 @@ impl Connections for Grpc {
                 }
             }
             users.push(User {
-                host: Host::of_client(client.address(), info.address.ip()),
+                host,
                 app: info.app().chars().take(MAX_NAME_CHARS).collect(),
                 agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
-                connection: Some((
-                    SocketAddr::new(info.address.ip().to_canonical(), info.address.port()),
-                    client.since_ms,
-                )),
+                connection: Some((source(info), client.since_ms)),
                 uses,
             });
         }

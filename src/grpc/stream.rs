@@ -193,8 +193,8 @@ impl Stream for Outgoing {
         if let Poll::Ready(notice) = self.client.poll_notice(cx) {
             return Poll::Ready(Some(notice));
         }
-        let topic = ready!(self.client.outbox.poll_next(cx));
-        if let Some(list) = self.grpc.notification(&self.client, &topic) {
+        let (topic, printed) = ready!(self.client.outbox.poll_next(cx));
+        if let Some(list) = self.grpc.notification(&self.client, &topic, printed) {
             return Poll::Ready(Some(list));
         }
         // The list may have been built in vain, so other tasks get their turn before the next one.

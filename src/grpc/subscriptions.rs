@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::Grpc;
@@ -10,7 +11,7 @@ use super::client::Client;
 use super::frames::Message;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
-use crate::api::instances::lists::{self, ListForm};
+use crate::api::instances::lists::{self, DatedList, ListForm};
 use crate::api::subscriptions;
 use crate::push::streams::Topic;
 use crate::wire::grpc::{done, notification};
@@ -20,6 +21,8 @@ use crate::wire::grpc::{done, notification};
 const NOTIFY_TICK: Duration = Duration::from_millis(50);
 /// Replaces [`NOTIFY_TICK`] while no list waits. It is shorter than any wait of a list, so it delays none.
 const IDLE_NOTIFY_TICK: Duration = Duration::from_millis(400);
+/// While memory is short, subscribers wait for each other to share a list of at least this many bytes.
+const SHARED_BYTES: usize = 128 << 10;
 
 impl Grpc {
     /// Sends new lists to subscribers when they are due. This function never returns.
@@ -32,6 +35,11 @@ impl Grpc {
             // An operator can switch all notifications off. They come later then.
             if self.app.switches().push_enabled {
                 streams.tick(self.app.clock.now_ms());
+                for round in streams.begin_rounds(self.app.clock.now_ms()) {
+                    let list = self.latest_list(&round.topic);
+                    round.hand_out(list.as_ref());
+                    yield_now().await;
+                }
             }
         }
     }
@@ -70,14 +78,36 @@ impl Grpc {
         }
     }
 
-    /// Builds the message that tells a client which instances a service has now. Also notes that the client has to
-    /// acknowledge it. Returns `None` if the list is not to be sent.
-    pub(super) fn notification(&self, client: &Client, topic: &Arc<Topic>) -> Option<Message> {
+    fn latest_list(&self, topic: &Topic) -> Option<DatedList> {
+        lists::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters).ok()
+    }
+
+    /// Returns the list for a client, unless it is large and memory is short. The client then waits for a round.
+    fn list_for(&self, client: &Client, topic: &Arc<Topic>) -> Option<DatedList> {
+        let (streams, is_short) = (self.app.push.streams(), client.conn.budget().is_short());
+        if !is_short || !streams.is_held(topic) {
+            let list = self.latest_list(topic)?;
+            if !is_short || list.printed().len() < SHARED_BYTES {
+                return Some(list);
+            }
+        }
+        streams.hold(&client.outbox, topic);
+        None
+    }
+
+    /// Builds the message that tells a client which instances a service has now, or had when a round has `printed` them.
+    /// Also notes that the client has to acknowledge it. Returns `None` if the list is not to be sent.
+    pub(super) fn notification(
+        &self,
+        client: &Client,
+        topic: &Arc<Topic>,
+        printed: Option<DatedList>,
+    ) -> Option<Message> {
         if !subscriptions::admit_list(&self.app, client.caller().as_ref(), &client.outbox, topic) {
             return None;
         }
+        let list = printed.or_else(|| self.list_for(client, topic))?;
         let number = client.next_request();
-        let list = lists::dated_list(&self.app, &topic.service, ListForm::Grpc, false, &topic.clusters).ok()?;
         let message = Message::with_list("NotifySubscriberRequest", notification(&number.to_string(), &[]), list);
         let message = message.checked(&topic.service.namespace, &topic.service.name).ok()?;
         self.app.push.streams().sent(&client.outbox, topic, number, self.app.clock.now_ms());

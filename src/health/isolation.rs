@@ -189,7 +189,7 @@ impl Watch {
             !slot.is_remote() && (!needs_signs || slot.last_beat_ms() > self.request_ms + SURVEY_MS)
         };
         let services = registry.services();
-        let served = services.iter().filter(|service| service.count_usable(is_living) > 0);
+        let served = services.iter().filter(|service| service.any(|slot| slot.is_usable() && is_living(slot)));
         let served: HashSet<_> = served.map(|service| service.number()).collect();
         registry.hearing().isolation.set(Finding::Isolated(self.request_ms, served));
         Phase::Isolated { since_ms, surveyed_ms: now_ms }

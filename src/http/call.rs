@@ -179,8 +179,7 @@ impl<'a> Call<'a> {
 
     /// Whether a client library of Nacos has sent the request, and not a script or a browser.
     pub(super) fn is_from_sdk(&self) -> bool {
-        let forwarded = self.headers.get(CLIENT_AGENT).and_then(|agent| agent.to_str().ok());
-        let agent = forwarded.unwrap_or_else(|| self.agent_text());
+        let agent = rare_header(self.headers, &CLIENT_AGENT).unwrap_or_else(|| self.agent_text());
         let begins = |start: &str| agent.get(..start.len()).is_some_and(|first| first.eq_ignore_ascii_case(start));
         begins("nacos-") && !begins("nacos-server")
     }
@@ -330,9 +329,12 @@ pub(super) fn agent_text(headers: &HeaderMap) -> &str {
     if !text.is_empty() {
         return text;
     }
-    // Hashing a name that is no standard one takes longer than comparing it with the few names of a request.
-    let found = headers.iter().find(|(name, _)| **name == CLIENT_VERSION);
-    found.and_then(|(_, value)| value.to_str().ok()).unwrap_or_default()
+    rare_header(headers, &CLIENT_VERSION).unwrap_or_default()
+}
+
+/// Returns a header whose name is no standard one. Hashing it takes longer than comparing it with the few names of a request.
+fn rare_header<'h>(headers: &'h HeaderMap, wanted: &HeaderName) -> Option<&'h str> {
+    headers.iter().find(|(name, _)| *name == wanted)?.1.to_str().ok()
 }
 
 fn is_blank(text: &str) -> bool {

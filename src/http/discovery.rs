@@ -5,18 +5,22 @@
 //! `/prometheus/namespaceId/dev/service/orders`. If several groups have a service with this name, the answer contains
 //! all of them.
 
+use std::sync::Arc;
+
 use super::call::{Call, Step};
 use super::path::{self, Path};
 use super::reply::Reply;
+use crate::api::services::Namespace;
 use crate::api::{App, services};
 use crate::error::{Error, Result};
-use crate::model::plain_name;
 use crate::wire::{answer, targets};
 
 /// The path at which Prometheus gets the list of instances. Requests for all paths below this one also go to [`show`].
 pub(crate) const ROOT: &str = "/prometheus";
 /// The size of the largest answer in bytes. This list has no pages, so it needs room for a million instances.
 const MAX_BYTES: usize = 4 * answer::MAX_BYTES;
+/// Few instances take more bytes in the answer.
+const USUAL_BYTES: usize = 512;
 
 /// The instances that a request asks for.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -73,20 +77,25 @@ impl Scope {
 /// Returns the JSON array of all instances in `scope`. As in Nacos, this includes unhealthy and disabled ones, but
 /// none that is presumed dead. Each is printed at once, because a list of a million instances would need much memory.
 fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
-    let in_service = |name: &str| scope.service.as_deref().is_none_or(|wanted| wanted == plain_name(name));
-    let namespaces = services::namespaces(app, scope.namespace.as_deref()).into_iter();
-    let services = namespaces.flat_map(|namespace| namespace.services());
-    let services = services.filter(|service| in_service(&service.key().name));
-    let slots = services.flat_map(|service| service.slots().into_iter().map(move |slot| (service.clone(), slot)));
-    let mut out = b"[".to_vec();
-    for (service, slot) in slots {
-        let Some(instance) = slot.for_clients() else { continue };
-        if out.len() > 1 {
-            out.push(b',');
+    let namespaces = services::namespaces(app, scope.namespace.as_deref());
+    let of = |namespace: &Arc<Namespace>| {
+        scope.service.as_ref().map_or_else(|| namespace.services(), |name| namespace.named(name))
+    };
+    let (mut out, mut printer) = (b"[".to_vec(), targets::Printer::default());
+    let services: Vec<_> = namespaces.iter().flat_map(of).collect();
+    // Memory that is reserved and never written costs nothing, but growing would copy the answer again and again.
+    out.reserve(services.iter().map(|service| service.len() * USUAL_BYTES).sum::<usize>().min(MAX_BYTES));
+    for service in services {
+        for slot in service.slots() {
+            slot.with_for_clients(|instance| {
+                if out.len() > 1 {
+                    out.push(b',');
+                }
+                let place = (service.key(), &**slot.cluster());
+                printer.write(place, (slot.ip(), slot.port()), instance.metadata.as_ref(), &mut out);
+            });
+            answer::check(out.len(), MAX_BYTES)?;
         }
-        let (place, address) = ((service.key(), &**slot.cluster()), (slot.ip(), slot.port()));
-        targets::write_of(place, address, instance.metadata.as_ref(), &mut out);
-        answer::check(out.len(), MAX_BYTES)?;
     }
     out.push(b']');
     Ok(out)

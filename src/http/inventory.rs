@@ -9,7 +9,7 @@ use crate::api::survey::{self, Question};
 use crate::api::{self, Admitted, App};
 use crate::error::Result;
 use crate::model::journal::{Kind, Subject};
-use crate::wire::json;
+use crate::wire::answer::print;
 
 /// Answers with the result of slow `work` as JSON.
 pub(super) fn answer<T: Serialize>(
@@ -17,7 +17,7 @@ pub(super) fn answer<T: Serialize>(
     work: impl FnOnce(&App, &Admitted) -> Result<T> + Send + 'static,
 ) -> Result<Step> {
     let (app, admitted) = (call.app.clone(), call.admitted()?.clone());
-    Ok(Step::Blocking(Box::new(move || Step::json(json::to_vec(&work(&app, &admitted)?)))))
+    Ok(Step::Blocking(Box::new(move || Step::json(print(&work(&app, &admitted)?)?))))
 }
 
 /// Reads the same parameters as the check of the rights.
@@ -54,7 +54,7 @@ pub(super) fn service(call: &Call<'_>) -> Result<Step> {
     let (app, admitted, key) = (call.app.clone(), call.admitted()?.clone(), call.service()?.key());
     Ok(Step::Wait(Box::pin(async move {
         let replies = survey::ask(&app, &admitted, Question::Subscribers(key.clone())).await;
-        let describe = move || Step::json(json::to_vec(&inventory::service(&app, &admitted, &key, replies)?));
+        let describe = move || Step::json(print(&inventory::service(&app, &admitted, &key, replies)?)?);
         Ok(Step::Blocking(Box::new(describe)))
     })))
 }

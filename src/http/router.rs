@@ -20,7 +20,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use hyper::http::request::Parts;
-use hyper::{Method, Request, Response};
+use hyper::{Method, Request, Response, Uri};
 
 use super::answered::Answered;
 use super::auth::peer;
@@ -326,8 +326,10 @@ impl Router {
         head: &Parts,
     ) -> Reply {
         let forwarded = admitted.as_ref().and_then(Admitted::forwarded);
-        let mut result =
-            self.take_steps(step, conn, route).await.map_err(|error| forwarding::qualify(admitted.as_ref(), error));
+        let mut result = self
+            .take_steps(step, conn, route, &head.uri)
+            .await
+            .map_err(|error| forwarding::qualify(admitted.as_ref(), error));
         if is_stale(route, admitted) {
             result = availability::mark_stale(route, result);
         }
@@ -358,18 +360,21 @@ impl Router {
     }
 
     /// Does what the handler of a request has asked for, until there is an answer for the client.
-    async fn take_steps(&self, mut step: Result<Step>, conn: &Conn, route: &Route) -> Result<Reply> {
+    async fn take_steps(&self, mut step: Result<Step>, conn: &Conn, route: &Route, uri: &Uri) -> Result<Reply> {
+        let request = || (conn.peer().ip(), uri.to_string());
         loop {
             match step? {
                 Step::Answer(reply) => return Ok(reply),
                 Step::Hold(wait, earlier, reply) => return self.polls.delay(wait, conn, earlier, reply).await,
                 Step::Wait(wait) => step = wait.await,
                 Step::Bulk(work) => step = self.bulk.run(conn.peer().ip(), work).await.flatten(),
-                Step::Draw(work) => step = self.pages.run(conn.peer().ip(), work).await.flatten(),
+                Step::Draw(work) => step = Box::pin(self.pages.run_or_step_aside(request(), work)).await.flatten(),
                 Step::Blocking(work) if route.is_metrics => {
                     step = self.metrics.run(conn.peer().ip(), work).await.flatten()
                 }
-                Step::Blocking(work) => step = self.app.slow_answers.run(conn.peer().ip(), work).await.flatten(),
+                Step::Blocking(work) => {
+                    step = Box::pin(self.app.slow_answers.run_or_step_aside(request(), work)).await.flatten()
+                }
             }
         }
     }

@@ -6,6 +6,7 @@
 
 mod transactions;
 
+use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,6 +21,7 @@ use super::describe::SUMMARIES;
 use super::files;
 use super::laps::Laps;
 use super::lists::Services;
+use super::subjects::Names;
 use super::{Memo, alive};
 use crate::model::journal::Entry;
 use crate::os::files::{AtOffset, Identity};
@@ -114,6 +116,8 @@ pub(super) struct Cache {
     /// The ids of subjects, by their joined names.
     pub(super) subjects: HashMap<Vec<u8>, i64>,
     pub(super) services: Services,
+    /// The names of all subjects, for readers with a filter.
+    pub(super) names: RefCell<Names>,
     /// SQLite's `data_version` when the rows were read.
     version: i64,
     /// Whether a transaction has begun and was not committed.

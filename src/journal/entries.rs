@@ -1,8 +1,8 @@
 //! Writes entries, and finds a page of them.
 //!
-//! Every filter but the time is a test of the *subject* of an entry. A page is first sought among the latest entries,
-//! which is enough for a filter that many pass. Otherwise each subject that passes is asked for its latest entries. So
-//! the time for a page grows with the number of subjects, and not with that of entries.
+//! Every filter but the time is a test of the *subject* of an entry. If many subjects pass, a page is first sought among
+//! the latest entries. Otherwise each subject that passes is asked for its latest entries. So the time for a page grows
+//! with the number of those subjects, and not with that of entries.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -28,6 +28,8 @@ const ENTRIES_WITHOUT_IDS: &str =
 const MANY_ENTRIES: usize = 4;
 /// This many of the latest entries are looked at before the subjects are.
 const LATEST: i64 = 2_000;
+/// Up to this many subjects are asked without that look.
+const FEW_SUBJECTS: usize = 100;
 /// One page of a reader that follows the journal looks at no more entries than this.
 const FOLLOWED: i64 = 10_000;
 /// The search for suspects looks at no more changes than this.
@@ -65,6 +67,14 @@ pub(crate) struct Filter {
     pub(crate) size: usize,
 }
 
+impl Filter {
+    /// Whether it asks for a kind, a namespace, a name or a user.
+    fn narrows(&self) -> bool {
+        let has_text = [&self.namespace, &self.exact_name, &self.name, &self.user].iter().any(|text| text.is_some());
+        has_text || !self.kinds.is_empty() || !self.name_part.matches_all() || !self.user_part.matches_all()
+    }
+}
+
 /// Some entries, the newest first.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -87,7 +97,7 @@ const SUBJECT: &str = "SELECT id, kind, namespace, group_name, name, user FROM s
 const ENTRY: &str = "SELECT id, kind, namespace, group_name, name, user, time_ms, action, instance, detail, cause, address, \
     reference, is_routine FROM journal";
 
-fn text<'r>(row: &'r Row<'_>, column: usize) -> Result<&'r str> {
+pub(super) fn text<'r>(row: &'r Row<'_>, column: usize) -> Result<&'r str> {
     Ok(row.get_ref(column)?.as_str_or_null()?.unwrap_or_default())
 }
 
@@ -413,37 +423,56 @@ impl Database {
         Ok(ids)
     }
 
-    /// Returns the ids of a page, and one more if there is a next page.
-    fn newest(&self, search: &mut Search<'_>, from_ms: i64, (to_ms, before): Position) -> Result<Vec<i64>> {
-        let wanted = search.filter.size + 1;
+    /// Looks for a page among the latest entries of the `candidates`, or of all subjects. Returns `None` if that is not enough.
+    fn latest(
+        &self,
+        search: &mut Search<'_>,
+        candidates: Option<&[i64]>,
+        from_ms: i64,
+        (to_ms, before): Position,
+    ) -> Result<Option<Vec<i64>>> {
         let mut latest = self.connection()?.prepare_cached(
             "SELECT id, subject FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 AND ?2 \
              AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4",
         )?;
         let (mut rows, mut ids, mut seen) = (latest.query([from_ms, to_ms, before, LATEST])?, Vec::new(), 0);
-        while ids.len() < wanted
+        while ids.len() <= search.filter.size
             && let Some(row) = rows.next()?
         {
+            let (id, subject) = (row.get(0)?, row.get(1)?);
             seen += 1;
-            if search.wants(self, row.get(1)?)? && search.shows(self, row.get(1)?, row.get(0)?)? {
-                ids.push(row.get(0)?);
+            if candidates.is_none_or(|all| all.binary_search(&subject).is_ok())
+                && search.wants(self, subject)?
+                && search.shows(self, subject, id)?
+            {
+                ids.push(id);
             }
         }
-        if ids.len() == wanted || seen < LATEST {
+        Ok(if ids.len() > search.filter.size || seen < LATEST { Some(ids) } else { None })
+    }
+
+    /// Returns the ids of a page, and one more if there is a next page.
+    fn newest(&self, search: &mut Search<'_>, from_ms: i64, (to_ms, before): Position) -> Result<Vec<i64>> {
+        let wanted = search.filter.size + 1;
+        let candidates = if search.filter.narrows() { Some(self.candidates(search.filter)?) } else { None };
+        if candidates.as_ref().is_none_or(|all| all.len() > FEW_SUBJECTS)
+            && let Some(ids) = self.latest(search, candidates.as_deref(), from_ms, (to_ms, before))?
+        {
             return Ok(ids);
         }
+        let candidates = candidates.map_or_else(|| self.candidates(search.filter), Ok)?;
         let mut of_subject = self.connection()?.prepare_cached(
             "SELECT time_ms, id FROM entries INDEXED BY entries_by_subject WHERE subject = ?4 AND time_ms BETWEEN ?1 AND ?2 \
              AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC",
         )?;
         let mut best = BTreeSet::<Position>::new();
         // Later subjects tend to have later entries, so the page is good soon, and the other subjects cost one look each.
-        for subject in self.subjects(search)?.into_iter().rev() {
+        for subject in candidates.into_iter().rev() {
             let worst = |best: &BTreeSet<Position>| best.first().copied().filter(|_| best.len() == wanted);
             let mut rows = of_subject.query([worst(&best).map_or(from_ms, |worst| worst.0), to_ms, before, subject])?;
             while let Some(row) = rows.next()? {
                 let position = (row.get(0)?, row.get(1)?);
-                if worst(&best).is_some_and(|worst| position < worst) {
+                if worst(&best).is_some_and(|worst| position < worst) || !search.wants(self, subject)? {
                     break;
                 }
                 best.extend(search.shows(self, subject, position.1)?.then_some(position));
@@ -453,19 +482,5 @@ impl Database {
             }
         }
         Ok(best.into_iter().rev().map(|(_, id)| id).collect())
-    }
-
-    fn subjects(&self, search: &mut Search<'_>) -> Result<Vec<i64>> {
-        let filter = search.filter;
-        let passing = |row: &Row<'_>| Ok(search.passes(row)?.then_some(row.get(0)?));
-        let mut found: Vec<Option<i64>> = match (&filter.namespace, &filter.exact_name) {
-            (Some(namespace), Some(name)) => {
-                self.all(&format!("{SUBJECT} WHERE namespace = ? AND name = ?"), [namespace, name], passing)
-            }
-            (Some(namespace), None) => self.all(&format!("{SUBJECT} WHERE namespace = ?"), [namespace], passing),
-            (None, _) => self.all(SUBJECT, [], passing),
-        }?;
-        found.sort_unstable();
-        Ok(found.into_iter().flatten().collect())
     }
 }

@@ -338,3 +338,20 @@ fn repeated_sweeps_change_no_kept_list_and_leave_only_its_instances() {
         assert_eq!(count(&database, "states WHERE service NOT IN (SELECT id FROM services)"), 0);
     }
 }
+
+#[test]
+fn a_filter_finds_subjects_that_are_new_or_have_the_id_of_a_removed_one() {
+    let (mut database, visible): (_, Visible) = (database(), Box::new(|_| true));
+    for name in ["Ann", "Bob", "Cid"] {
+        let filter = Filter { name: Some(name.to_uppercase()), size: 5, ..Filter::default() };
+        assert_eq!(database.page(&filter, &visible).unwrap().entries, []);
+        database.add(&Entry::new(1, Subject::named(Kind::Account, name), Action::Updated), false).unwrap();
+        assert_eq!(database.page(&filter, &visible).unwrap().entries.len(), 1, "{name}");
+        for _ in 0..2 {
+            let expired = database.expire(1_000).unwrap();
+            sweep(&mut database, expired);
+            database.marks.run_ms += 5_000;
+        }
+        assert_eq!(count(&database, "subjects"), 0);
+    }
+}

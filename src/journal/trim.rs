@@ -192,7 +192,11 @@ impl Database {
         }
         self.run("DELETE FROM gaps WHERE service = 0 AND to_ms < ?", [from_ms])?;
         self.cache.subjects.clear();
-        self.run("DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)", [])?;
+        let sql = "DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)";
+        if self.run(sql, [])? > 0 {
+            // SQLite may give a later subject the id of a removed one.
+            self.cache.names.take();
+        }
         Ok(None)
     }
 

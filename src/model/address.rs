@@ -5,10 +5,42 @@
 //! keeps the spelling that its client registered, because consumers build URLs from it. Code that compares hosts or
 //! connects to them uses these functions.
 
-use core::net::{IpAddr, Ipv6Addr};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::borrow::Cow;
+use std::fmt;
 
 use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+/// The address of a machine. Only an instance can have a name in place of an IP address.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Host {
+    Ip(IpAddr),
+    Name(String),
+}
+
+impl Host {
+    pub(crate) fn parse(text: &str) -> Self {
+        ip_of(text).map_or_else(|| Self::Name(canonical(text).into_owned()), Self::Ip)
+    }
+
+    /// As in Nacos, a client is at the address that it has `reported`, which also holds behind NAT. But a library that
+    /// finds no address reports a loopback one, and then its `source` says more.
+    pub(crate) fn of_client(reported: IpAddr, source: IpAddr) -> Self {
+        let [reported, source] = [reported, source].map(|ip| ip.to_canonical());
+        let is_local = source == Ipv4Addr::LOCALHOST || source == Ipv6Addr::LOCALHOST;
+        Self::Ip(if reported.is_unspecified() || (reported.is_loopback() && !is_local) { source } else { reported })
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ip(ip) => ip.fmt(f),
+            Self::Name(name) => name.fmt(f),
+        }
+    }
+}
 
 /// Returns `host` without the brackets around it.
 pub(crate) fn bare(host: &str) -> &str {
@@ -93,6 +125,19 @@ pub(crate) fn with_port(host: &str, port: i32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_is_at_its_reported_address_unless_that_says_nothing() {
+        for (reported, source, expected) in [
+            ("10.0.0.9", "127.0.0.1", "10.0.0.9"),
+            ("10.0.0.9", "::ffff:192.0.2.1", "10.0.0.9"),
+            ("127.0.1.1", "::ffff:10.0.0.9", "10.0.0.9"),
+            ("0.0.0.0", "127.0.0.1", "127.0.0.1"),
+            ("127.0.0.5", "127.0.0.1", "127.0.0.5"),
+        ] {
+            assert_eq!(Host::of_client(reported.parse().unwrap(), source.parse().unwrap()), Host::parse(expected));
+        }
+    }
 
     #[test]
     fn addresses_are_printed_as_usual() {

@@ -71,8 +71,7 @@ pub(crate) struct Client {
     pub(crate) agent: String,
     pub(crate) instances: Vec<InstanceKey>,
     pub(crate) subscriptions: Vec<ServiceKey>,
-    /// Whether this node has the connection or a subscription of the client, or owns one of its services. It is `false`
-    /// in what a peer reports.
+    /// Whether this node has the connection or a subscription of the client. It is `false` in what a peer reports.
     #[serde(skip)]
     pub(crate) is_served_here: bool,
 }

@@ -1,5 +1,10 @@
 //! Compares names with patterns, as permissions, the choice of configurations and the filters of the console have them.
 
+use memchr::memmem::Finder;
+
+/// Most names have fewer bytes.
+const SHORT_BYTES: usize = 96;
+
 /// Whether `pattern` matches the whole `text`. A `*` in the pattern matches any text, and every other character only
 /// matches itself.
 pub(crate) fn matches(pattern: &str, text: &str) -> bool {
@@ -31,25 +36,44 @@ pub(crate) fn matches(pattern: &str, text: &str) -> bool {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Part {
     /// The texts between the stars, in lower case.
-    pieces: Vec<String>,
+    pieces: Vec<Finder<'static>>,
 }
 
 impl Part {
     pub(crate) fn new(typed: &str) -> Self {
-        Self { pieces: typed.split('*').filter(|piece| !piece.is_empty()).map(str::to_lowercase).collect() }
+        let pieces = typed.split('*').filter(|piece| !piece.is_empty());
+        Self { pieces: pieces.map(|piece| Finder::new(&piece.to_lowercase()).into_owned()).collect() }
     }
 
     pub(crate) fn matches_all(&self) -> bool {
         self.pieces.is_empty()
     }
 
+    /// Whether all typed bytes but the stars pass `test`.
+    pub(crate) fn consists_of(&self, test: impl Fn(&u8) -> bool) -> bool {
+        self.pieces.iter().flat_map(Finder::needle).all(test)
+    }
+
     pub(crate) fn is_in(&self, text: &str) -> bool {
-        self.matches_all()
-            || self
-                .pieces
-                .iter()
-                .try_fold(&*text.to_lowercase(), |rest, piece| Some(rest.split_once(&**piece)?.1))
-                .is_some()
+        if self.matches_all() {
+            return true;
+        }
+        // A filter looks at thousands of names, which are too short to be worth an allocation.
+        let mut buffer = [0; SHORT_BYTES];
+        let (Some(lower), true) = (buffer.get_mut(..text.len()), text.is_ascii()) else {
+            return self.is_in_lower(text.to_lowercase());
+        };
+        lower.copy_from_slice(text.as_bytes());
+        lower.make_ascii_lowercase();
+        self.is_in_lower(lower)
+    }
+
+    /// Like [`is_in`](Self::is_in), for a text that is in lower case already.
+    pub(crate) fn is_in_lower(&self, text: impl AsRef<[u8]>) -> bool {
+        self.pieces
+            .iter()
+            .try_fold(text.as_ref(), |rest, piece| rest.get(piece.find(rest)? + piece.needle().len()..))
+            .is_some()
     }
 }
 

@@ -26,6 +26,8 @@ use super::connections::network_of;
 
 /// Reservations take at most the budget divided by this number.
 const SHARE_TO_RESERVE: usize = 4;
+/// Memory is short when the budget divided by this number is in use.
+const SHARE_WHEN_SHORT: usize = 3;
 /// Closing connections leaves 1/64 of the budget free, so that the next request needn't repeat the search.
 const SHARE_TO_FREE: usize = 64;
 
@@ -100,6 +102,11 @@ impl Budget {
     /// Returns how many bytes are in use.
     pub(crate) fn taken(&self) -> usize {
         self.ledger.lock().usage.bytes
+    }
+
+    /// Whether so much is in use that answers which can wait should do so.
+    pub(crate) fn is_short(&self) -> bool {
+        self.taken() > self.max_bytes / SHARE_WHEN_SHORT
     }
 
     /// Counts memory that only `conn` keeps.

@@ -9,13 +9,19 @@
 //! other requests wait until that work is done. So a client that sends thousands of slow requests only delays its own
 //! requests, and everybody else waits for at most one of them.
 //!
+//! Nobody knows beforehand how long an answer takes. So work that [steps aside](WorkQueue::run_or_step_aside) leaves
+//! the queue after a moment, and goes on beside it. A quick request then needn't wait for the end of a slow one.
+//!
 //! Any number of requests may wait before they enter the queue. Each of them occupies a connection, and the number of
 //! connections is limited.
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::sleep;
 
 use super::connections::network_of;
 use super::turns::Turns;
@@ -24,6 +30,9 @@ use crate::os::task::spawn_blocking;
 
 /// The maximum number of threads for slow work.
 const MAX_THREADS: usize = 4;
+/// Work steps aside after this time, unless so many pieces of work have done that and still run.
+const MOMENT: Duration = Duration::from_millis(10);
+const MAX_ASIDE: usize = 3;
 
 /// Runs slow work for many clients on a few threads. Every client network (an IPv4 address or a /64 network of IPv6)
 /// gets the same share of the threads' time.
@@ -35,6 +44,10 @@ pub(crate) struct WorkQueue {
     places: Arc<Semaphore>,
     /// Limits how many pieces of work may run at the same time. There is one permit for each thread.
     threads: Arc<Semaphore>,
+    /// Has a permit for each piece of work that can step aside.
+    aside: Arc<Semaphore>,
+    /// Lets the equal requests of a client network take turns, because each of them is as slow as the first.
+    twins: Turns<(IpAddr, String)>,
     /// The error message for clients while too many requests wait for a thread.
     refusal: &'static str,
 }
@@ -50,8 +63,9 @@ impl WorkQueue {
     /// Creates a queue that runs up to `threads` pieces of work at the same time, while up to `max_waiting` more wait
     /// for a thread. `refusal` is the error message when the queue is full.
     pub(crate) fn new(threads: usize, max_waiting: usize, refusal: &'static str) -> Self {
-        let (places, threads) = (Semaphore::new(threads + max_waiting), Semaphore::new(threads));
-        Self { turns: Turns::default(), places: Arc::new(places), threads: Arc::new(threads), refusal }
+        let [places, threads, aside] =
+            [threads + max_waiting, threads, MAX_ASIDE].map(|permits| Arc::new(Semaphore::new(permits)));
+        Self { turns: Turns::default(), places, threads, aside, twins: Turns::default(), refusal }
     }
 
     /// Runs `work` for `client` on another thread and returns its result. Fails with [`Error::Limit`] if the queue is
@@ -64,16 +78,49 @@ impl WorkQueue {
         client: IpAddr,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
-        let turn = permit(self.turns.of(network_of(client))).await?;
-        let place = self.places.clone().try_acquire_owned().map_err(|_| Error::Limit(self.refusal.into()))?;
-        let thread = permit(self.threads.clone()).await?;
+        let permits = self.enter(client).await?;
         let work = move || {
-            // They are given back in this order. If the turn came first, the client's next work could find its place
-            // still taken, and would be refused.
-            let _until_finished = (thread, place, turn);
+            let _until_finished = permits;
             work()
         };
         spawn_blocking(work).await.map_err(|_| stopping())
+    }
+
+    /// Like [`run`](Self::run), but after a moment only the client's work for the same `request` still has to wait.
+    pub(crate) async fn run_or_step_aside<T: Send + 'static>(
+        &self,
+        (client, request): (IpAddr, String),
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        let twin = permit(self.twins.of((network_of(client), request))).await?;
+        // The work owns the permits, so they end with it, whether or not its client still waits.
+        let permits = Arc::new(Mutex::new(self.enter(client).await?));
+        let while_running = Arc::downgrade(&permits);
+        let mut task = spawn_blocking(move || {
+            let _until_finished = (permits, twin);
+            work()
+        });
+        let step_aside = async {
+            sleep(MOMENT).await;
+            if let (Ok(aside), Some(permits)) = (permit(self.aside.clone()).await, while_running.upgrade()) {
+                *permits.lock() = vec![aside];
+            }
+        };
+        tokio::select! {
+            result = &mut task => result,
+            () = step_aside => task.await,
+        }
+        .map_err(|_| stopping())
+    }
+
+    /// Waits until work of `client` may run, and returns the permits for that.
+    async fn enter(&self, client: IpAddr) -> Result<Vec<OwnedSemaphorePermit>> {
+        let turn = permit(self.turns.of(network_of(client))).await?;
+        let place = self.places.clone().try_acquire_owned().map_err(|_| Error::Limit(self.refusal.into()))?;
+        let thread = permit(self.threads.clone()).await?;
+        // They are given back in this order. If the turn came first, the client's next work could find its place still
+        // taken, and would be refused.
+        Ok(vec![thread, place, turn])
     }
 }
 
@@ -127,6 +174,30 @@ mod tests {
             assert_eq!(work.await.unwrap(), Ok(1));
         }
         assert_eq!(queue.run(client(3), || 3).await, Ok(3));
+    }
+
+    #[tokio::test]
+    async fn quick_work_passes_slow_work_but_twins_take_turns() {
+        let queue = Arc::new(WorkQueue::new(1, 1, "full"));
+        let (began, mut begun) = tokio::sync::mpsc::unbounded_channel();
+        let start = |request: &'static str| {
+            let ((go, wait), began, own) = (mpsc::channel::<()>(), began.clone(), queue.clone());
+            let slow = move || began.send(request).map(|()| wait.recv().is_err()).unwrap();
+            (go, tokio::spawn(async move { own.run_or_step_aside((client(1), request.into()), slow).await }))
+        };
+        let slow = ["a", "a", "a", "b"].map(start);
+        assert_eq!([begun.recv().await, begun.recv().await], [Some("a"), Some("b")]);
+        assert_eq!(queue.run_or_step_aside((client(1), "quick".into()), || 1).await, Ok(1));
+        let more = ["c", "d", "e"].map(start);
+        assert_eq!([begun.recv().await, begun.recv().await], [Some("c"), Some("d")]);
+        sleep(5 * MOMENT).await;
+        assert!(begun.is_empty(), "three have stepped aside, and the fourth keeps the thread");
+        let (ends, tasks): (Vec<_>, Vec<_>) = slow.into_iter().chain(more).unzip();
+        drop(ends);
+        for task in tasks {
+            assert_eq!(task.await.unwrap(), Ok(true));
+        }
+        assert_eq!((queue.aside.available_permits(), queue.threads.available_permits()), (MAX_ASIDE, 1));
     }
 
     #[tokio::test]

@@ -20,7 +20,7 @@ use crate::api::App;
 use crate::error::Result;
 use crate::health::counters::HealthCounters;
 use crate::net::server::Server;
-use crate::registry::Registry;
+use crate::registry::{Counts, Registry};
 use crate::telemetry::page::Page;
 use crate::telemetry::process::ProcessMeter;
 pub(super) use sample::keep_history;
@@ -47,16 +47,12 @@ struct InstanceCounts {
 }
 
 fn count_instances(registry: &Registry) -> InstanceCounts {
-    let mut counts = InstanceCounts::default();
-    for service in registry.services() {
-        service.any(|slot| {
-            let kind = if slot.is_ephemeral() { &mut counts.ephemeral } else { &mut counts.persistent };
-            let [healthy, unhealthy] = kind;
-            *(if slot.with(|known| known.healthy) { healthy } else { unhealthy }) += 1;
-            false
-        });
+    let all: Counts = registry.namespaces().iter().map(|namespace| namespace.counts()).sum();
+    let by_health = |healthy: usize, all: usize| [healthy as u64, (all - healthy) as u64];
+    InstanceCounts {
+        ephemeral: by_health(all.healthy - all.healthy_persistent, all.instances - all.persistent),
+        persistent: by_health(all.healthy_persistent, all.persistent),
     }
-    counts
 }
 
 impl NodeMetrics {

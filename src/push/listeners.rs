@@ -9,6 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
@@ -109,7 +110,7 @@ struct Index {
 }
 
 /// The part of a listener that the index refers to.
-struct Shared {
+pub(crate) struct Shared {
     identity: Identity,
     opened: Instant,
     state: Mutex<State>,
@@ -238,32 +239,47 @@ impl Listeners {
         listeners.any(|listener| listener.has(key, |md5| is_wanted(&listener.identity, md5)))
     }
 
-    /// Returns what `describe` says about each listener of one key or of all keys, given the MD5 that it has.
-    pub(crate) fn describe<T>(
-        &self,
-        only: Option<&Key>,
-        describe: impl Fn(&Key, &Identity, &str) -> Option<T>,
-    ) -> Vec<T> {
-        let copy = |(key, all): (&Key, &BTreeMap<u64, Arc<Shared>>)| (key.clone(), all.values().cloned().collect());
-        let index = self.index.lock();
-        let found: Vec<(Key, Vec<Arc<Shared>>)> = match only {
-            Some(key) => index.of_key.get_key_value(key).map(copy).into_iter().collect(),
-            None => index.of_key.iter().map(copy).collect(),
+    /// Returns what `describe` says about each listener of a key, given the MD5 that it has.
+    pub(crate) fn describe<T>(&self, key: &Key, describe: impl Fn(&Identity, &str) -> T) -> Vec<T> {
+        let listeners: Vec<_> =
+            self.index.lock().of_key.get(key).into_iter().flat_map(BTreeMap::values).cloned().collect();
+        let describe = |listener: &Arc<Shared>| {
+            let state = listener.state.lock();
+            let md5 = Watch::spellings(key).iter().find_map(|watch| state.md5s.get(watch));
+            md5.map(|md5| describe(&listener.identity, md5))
         };
-        drop(index);
-        let mut described = Vec::new();
-        for (key, listeners) in found {
-            for listener in listeners {
-                let state = listener.state.lock();
-                let md5 = Watch::spellings(&key).iter().find_map(|watch| state.md5s.get(watch));
-                described.extend(md5.and_then(|md5| describe(&key, &listener.identity, md5)));
-            }
-        }
-        described
+        listeners.iter().filter_map(describe).collect()
+    }
+
+    /// Returns the [numbers](Listener::number) of the listeners to keys that pass `test`, which runs under a lock.
+    pub(crate) fn numbers_where(&self, test: impl Fn(&Key) -> bool) -> BTreeSet<u64> {
+        self.index.lock().of_key.iter().filter(|(key, _)| test(key)).flat_map(|(_, all)| all.keys()).copied().collect()
+    }
+
+    /// Returns the listeners that pass `test`.
+    pub(crate) fn all(&self, test: impl Fn(&Identity) -> bool) -> Vec<Arc<Shared>> {
+        self.open.lock().values().filter(|one| test(&one.identity)).cloned().collect()
     }
 }
 
 impl Shared {
+    pub(crate) fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// Whether one of the keys passes `test`, which runs under a lock.
+    pub(crate) fn any(&self, test: impl Fn(&Key) -> bool) -> bool {
+        self.state.lock().md5s.keys().any(|watch| test(&watch.key))
+    }
+
+    /// Returns all keys, each with the MD5 that the client has. One that it spells in two ways occurs once.
+    pub(crate) fn cached(&self) -> Vec<(Key, Box<str>)> {
+        let mut all: Vec<_> =
+            self.state.lock().md5s.iter().map(|(watch, md5)| (watch.key.clone(), md5.clone())).collect();
+        all.dedup_by(|next, one| next.0 == one.0);
+        all
+    }
+
     fn has(&self, key: &Key, is_wanted: impl Fn(&str) -> bool) -> bool {
         let state = self.state.lock();
         Watch::spellings(key).iter().filter_map(|watch| state.md5s.get(watch)).any(|md5| is_wanted(md5))
@@ -281,9 +297,17 @@ impl State {
     }
 }
 
+impl Deref for Listener {
+    type Target = Shared;
+
+    fn deref(&self) -> &Shared {
+        &self.shared
+    }
+}
+
 impl Listener {
-    pub(crate) fn identity(&self) -> &Identity {
-        &self.shared.identity
+    pub(crate) fn number(&self) -> u64 {
+        self.number
     }
 
     /// Notes a message on the client's connection.
@@ -342,11 +366,6 @@ impl Listener {
         index.bytes -= bytes;
         let of_peer = index.bytes_of_peer.get(&peer).copied().unwrap_or_default() - bytes;
         index.set_bytes(peer, of_peer);
-    }
-
-    /// Returns all keys, each with the MD5 that the client has.
-    pub(crate) fn cached(&self) -> Vec<(Key, Box<str>)> {
-        self.shared.state.lock().md5s.iter().map(|(watch, md5)| (watch.key.clone(), md5.clone())).collect()
     }
 
     /// Notes that the client has read the text with this MD5. Some clients don't report that.

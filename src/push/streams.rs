@@ -21,6 +21,8 @@
 //!
 //! Subscriptions are not stored. A client repeats them when it has lost its connection.
 
+mod rounds;
+
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,7 +36,8 @@ use super::deliveries::{Deliveries, Delivery};
 use super::receipt::{Receipt, Recipient};
 use super::throttle::Throttle;
 use crate::model::{DEFAULT_APP, ServiceKey};
-use crate::registry::{Before, Change};
+use crate::registry::{Before, Change, DatedList};
+use rounds::{Rounds, Turn};
 
 /// Minimum time between two lists of the same service for a client, in ms.
 const PAUSE_MS: u64 = 500;
@@ -94,6 +97,8 @@ struct OutboxState {
     /// The subscriptions for which the client needs a new list. The keys are numbers that only grow, so the
     /// subscription that has waited longest comes first.
     due: BTreeMap<u64, Arc<Topic>>,
+    /// The lists that [`rounds`] have printed for the client.
+    handed: VecDeque<(Arc<Topic>, Option<DatedList>)>,
     /// The number that the next entry of `due` gets.
     next_due: u64,
     /// The lists that the client hasn't acknowledged yet, by the numbers of the messages that contained them.
@@ -116,9 +121,31 @@ struct TopicState {
     /// Whether the client has acknowledged the last list that was sent.
     is_acknowledged: bool,
     receipt: Receipt,
+    turn: Turn,
+}
+
+impl TopicState {
+    /// Whether a list is still to be sent.
+    fn lacks_list(&self) -> bool {
+        self.due.is_some() || self.retry_ms.is_some() || self.turn != Turn::None
+    }
 }
 
 impl OutboxState {
+    fn make_due(&mut self, topic: &Arc<Topic>) {
+        let Some(of_topic) = self.topics.get_mut(topic) else { return };
+        match &mut of_topic.turn {
+            Turn::None if of_topic.due.is_none() => of_topic.due = Some(self.next_due),
+            Turn::Served(is_due_again) => return *is_due_again = true,
+            Turn::None | Turn::Waiting => return,
+        }
+        self.due.insert(self.next_due, topic.clone());
+        self.next_due += 1;
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+
     /// Removes a subscription. Returns `false` if the client doesn't have it.
     fn remove(&mut self, topic: &Topic) -> bool {
         let Some(TopicState { due, .. }) = self.topics.remove(topic) else { return false };
@@ -148,14 +175,22 @@ impl Outbox {
         self.state.lock().topics.keys().map(|topic| topic.service.clone()).collect()
     }
 
+    /// Whether the service of a subscription passes `test`, which runs under a lock.
+    pub(crate) fn any_service(&self, test: impl Fn(&ServiceKey) -> bool) -> bool {
+        self.state.lock().topics.keys().any(|topic| test(&topic.service))
+    }
+
     pub(crate) fn has_subscriptions(&self) -> bool {
         !self.state.lock().topics.is_empty()
     }
 
-    /// Returns the next subscription whose list has to be sent to the client. If there is none, the calling task is
-    /// woken when there is one.
-    pub(crate) fn poll_next(&self, cx: &mut Context<'_>) -> Poll<Arc<Topic>> {
+    /// Returns the next subscription whose list has to be sent to the client, and that list if a round has printed it.
+    /// If there is none, the calling task is woken when there is one.
+    pub(crate) fn poll_next(&self, cx: &mut Context<'_>) -> Poll<(Arc<Topic>, Option<DatedList>)> {
         let mut state = self.state.lock();
+        if let Some((topic, list)) = state.take_handed() {
+            return Poll::Ready((topic, Some(list)));
+        }
         let Some((_, topic)) = state.due.pop_first() else {
             state.waker = Some(cx.waker().clone());
             return Poll::Pending;
@@ -164,22 +199,12 @@ impl Outbox {
             of_topic.due = None;
             of_topic.receipt.note_building();
         }
-        Poll::Ready(topic)
+        Poll::Ready((topic, None))
     }
 
     /// Notes that the client needs a new list for `topic`, if it is still subscribed.
     fn add(&self, topic: &Arc<Topic>) {
-        let mut state = self.state.lock();
-        let number = state.next_due;
-        match state.topics.get_mut(topic) {
-            Some(of_topic) if of_topic.due.is_none() => of_topic.due = Some(number),
-            _ => return,
-        }
-        state.next_due += 1;
-        state.due.insert(number, topic.clone());
-        if let Some(waker) = state.waker.take() {
-            waker.wake();
-        }
+        self.state.lock().make_due(topic);
     }
 
     /// Notes that the client has to acknowledge the message with this number, which contains a list for `topic`.
@@ -204,7 +229,7 @@ impl Outbox {
     /// Whether the client has acknowledged a list for `topic`, and no other one is due or withheld.
     fn has_list(&self, topic: &Topic) -> bool {
         let state = self.state.lock();
-        state.topics.get(topic).is_none_or(|one| one.is_acknowledged && one.due.is_none() && one.retry_ms.is_none())
+        state.topics.get(topic).is_none_or(|one| one.is_acknowledged && !one.lacks_list())
     }
 
     /// Stops waiting for the acknowledgement of a message. Returns its subscription, if it had the latest list of that.
@@ -245,6 +270,7 @@ struct State {
     sent: VecDeque<(u64, Weak<Outbox>, u64)>,
     /// The withheld lists, each with the time of the next attempt. The earliest comes first.
     withheld: VecDeque<(u64, Weak<Outbox>, Arc<Topic>)>,
+    rounds: Rounds,
 }
 
 /// A connected client with its subscriptions to one service. There may be several, for different clusters.
@@ -257,8 +283,8 @@ struct Subscriber {
 
 impl Default for Streams {
     fn default() -> Self {
-        let (services, new, sent, withheld) = Default::default();
-        let state = State { services, throttle: Throttle::new(PAUSE_MS), new, sent, withheld };
+        let (services, new, sent, withheld, rounds) = Default::default();
+        let state = State { services, throttle: Throttle::new(PAUSE_MS), new, sent, withheld, rounds };
         let (changed, wake, count, deliveries) = Default::default();
         Self { state: Mutex::new(state), changed, wake, count, deliveries }
     }
@@ -383,7 +409,8 @@ impl Streams {
     pub(crate) fn is_idle(&self) -> bool {
         let has_changes = !self.changed.lock().is_empty();
         let state = self.state.lock();
-        !has_changes && state.throttle.is_empty() && state.new.is_empty() && state.withheld.is_empty()
+        let has_waiting = !state.new.is_empty() || !state.withheld.is_empty() || !state.rounds.is_empty();
+        !has_changes && state.throttle.is_empty() && !has_waiting
     }
 
     /// Returns the services whose latest change is not in the outboxes yet.
@@ -406,7 +433,7 @@ impl Streams {
     /// Returns the service of each subscription of a client, and whether the client has its latest list. The answer to a
     /// new subscription counts until a list is due.
     pub(crate) fn subscriptions_of(&self, outbox: &Outbox) -> Vec<(ServiceKey, bool)> {
-        let is_settled = |one: &TopicState| one.due.or(one.awaited).or(one.retry_ms).is_none();
+        let is_settled = |one: &TopicState| one.awaited.is_none() && !one.lacks_list();
         let mut all: Vec<_> =
             outbox.state.lock().topics.iter().map(|(topic, one)| (topic.service.clone(), is_settled(one))).collect();
         // Changes wait here while an operator has switched the pushes off.
@@ -484,15 +511,25 @@ impl Streams {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Calls `visit` for each connected subscriber of each service for which `is_wanted` returns `true`.
-    pub(crate) fn subscribers(
-        &self,
-        is_wanted: impl Fn(&ServiceKey) -> bool,
-        mut visit: impl FnMut(&ServiceKey, &ClientInfo),
-    ) {
-        for (service, subscribers) in self.state.lock().services.iter().filter(|(service, _)| is_wanted(service)) {
-            subscribers.values().filter_map(|one| one.outbox.client.get()).for_each(|client| visit(service, client));
-        }
+    /// Returns the numbers of the connections that have subscribed to a service.
+    pub(crate) fn connections_of(&self, service: &ServiceKey) -> Vec<u64> {
+        self.state.lock().services.get(service).into_iter().flat_map(HashMap::keys).copied().collect()
+    }
+
+    pub(super) fn count_of(&self, service: &ServiceKey) -> usize {
+        self.state.lock().services.get(service).map_or(0, HashMap::len)
+    }
+
+    /// Returns the services that have a connected subscriber and pass `test`.
+    pub(crate) fn services(&self, test: impl Fn(&ServiceKey) -> bool) -> Vec<ServiceKey> {
+        self.state.lock().services.keys().filter(|service| test(service)).cloned().collect()
+    }
+
+    /// Calls `visit` for each connected subscriber of a service.
+    pub(super) fn subscribers(&self, service: &ServiceKey, visit: impl FnMut(&ClientInfo)) {
+        let state = self.state.lock();
+        let subscribers = state.services.get(service).into_iter().flat_map(HashMap::values);
+        subscribers.filter_map(|one| one.outbox.client.get()).for_each(visit);
     }
 }
 

@@ -253,6 +253,15 @@ impl Subscriptions {
         self.services.iter().map(|(service, of_service)| (service.clone(), of_service.all.len())).collect()
     }
 
+    pub(super) fn services(&self) -> impl Iterator<Item = &ServiceKey> {
+        self.services.keys()
+    }
+
+    /// Returns the subscriptions of one service with their keys.
+    pub(super) fn keyed(&self, service: &ServiceKey) -> impl Iterator<Item = (&SubscriberKey, &ActiveSubscription)> {
+        self.services.get(service).into_iter().flat_map(|of| &of.all).map(|(key, one)| (&**key, one))
+    }
+
     /// Whether a service has at least one subscription.
     pub(crate) fn has(&self, service: &ServiceKey) -> bool {
         self.services.contains_key(service)

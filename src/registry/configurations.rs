@@ -5,6 +5,7 @@
 
 mod change_sets;
 mod filled;
+mod listing;
 mod pruning;
 mod removed;
 mod texts;
@@ -12,7 +13,7 @@ mod values;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 
@@ -25,6 +26,7 @@ use crate::model::configuration::{
 };
 use crate::model::{Metadata, Row};
 pub(crate) use filled::{Filled, Filler, Used, Visible};
+pub(crate) use listing::Found;
 use texts::{Pointer, Texts};
 pub(crate) use values::{Changed, Known, weight as value_weight};
 
@@ -38,6 +40,7 @@ pub(crate) struct Configurations(RwLock<Tables>, Mutex<Option<Arc<dyn Filler>>>)
 #[derive(Default)]
 struct Tables {
     entries: BTreeMap<Key, Entry>,
+    by_name: OnceLock<listing::ByName>,
     texts: Texts,
     /// The history of all keys, the oldest entry first. It repeats what `entries` has, so that pruning needs no search.
     by_age: BTreeSet<(u64, Key)>,
@@ -149,17 +152,6 @@ impl Configurations {
     pub(crate) fn kind_under(&self, key: &Key, kind: Kind, details: &Metadata) -> Kind {
         let follows = kind == Kind::Text && details.get(detail::VARIANT).is_some();
         follows.then(|| self.current(key)).flatten().map_or(kind, |current| current.content.kind)
-    }
-
-    /// Returns the current texts of one namespace or of all, in the order of their keys.
-    pub(crate) fn list(&self, namespace: Option<&str>) -> Vec<(Key, Arc<Configuration>)> {
-        let tables = self.0.read();
-        let start = namespace.map(Key::start_of);
-        let entries =
-            start.as_ref().map_or_else(|| tables.entries.range::<Key, _>(..), |at| tables.entries.range(at..));
-        let inside =
-            entries.take_while(|(key, _)| start.as_ref().is_none_or(|at| key.as_str().starts_with(at.as_str())));
-        inside.filter_map(|(key, entry)| Some((key.clone(), entry.current.clone()?))).collect()
     }
 
     /// Returns the namespaces that have configurations, each with their number.
@@ -429,6 +421,9 @@ impl Tables {
         self.count(&key, Pointer::Readable, old, new);
         let gone = usize::from(old.is_some());
         let come = usize::from(new.is_some());
+        if come != gone {
+            self.note_name(&key, come > gone);
+        }
         match self.counts.remove_entry(key.namespace()).unwrap_or_else(|| (key.namespace().into(), 0)) {
             (_, count) if count + come == gone => {}
             (namespace, count) => drop(self.counts.insert(namespace, count + come - gone)),

@@ -14,7 +14,7 @@ use foldhash::quality::RandomState;
 use foldhash::{HashMap, HashSet};
 
 use super::slot::Derived;
-use super::{Registry, Service, Slot};
+use super::{Counts, Registry, Service, Slot};
 use crate::model::address::canonical;
 use crate::model::stored::{KeyRef, Origin, StoredRow};
 use crate::model::{Instance, Row, ServiceKey};
@@ -43,6 +43,9 @@ pub(crate) struct Rest(Vec<Waiting>);
 struct Waiting {
     service: Arc<Service>,
     slots: Vec<Arc<Slot>>,
+    /// The numbers of those instances, and their latest change in Unix ms.
+    counts: Counts,
+    changed_ms: u64,
 }
 
 /// Whether an instance needs nothing but a slot: no index of the registry or of its service has to know of it.
@@ -118,8 +121,7 @@ impl<'r> Loader<'r> {
         for ((key, slot), index) in plain.drain(..).zip(known) {
             let index = index.unwrap_or_else(|| self.ensure_place(key));
             let Some(waiting) = self.waiting.get_mut(index) else { continue };
-            waiting.slots.reserve_exact(MAX_WAITING - waiting.slots.len());
-            waiting.slots.push(slot);
+            waiting.push(slot, self.registry);
             if waiting.slots.len() == MAX_WAITING {
                 waiting.add_to(self.registry);
             }
@@ -129,7 +131,7 @@ impl<'r> Loader<'r> {
     fn ensure_place(&mut self, KeyRef { namespace, name, .. }: KeyRef<'_>) -> usize {
         *self.places.entry(self.hash(namespace, name)).or_insert_with(|| {
             let service = self.registry.ensure_service(&ServiceKey::new(namespace, name));
-            self.waiting.push(Waiting { service, slots: Vec::new() });
+            self.waiting.push(Waiting { service, slots: Vec::new(), counts: Counts::default(), changed_ms: 0 });
             self.waiting.len() - 1
         })
     }
@@ -140,7 +142,8 @@ impl<'r> Loader<'r> {
             Row::Instance(key, _) => Some(&key.service),
             Row::Cluster(key, _) => Some(&key.service),
             Row::Service(key, _) => Some(key),
-            Row::Setting(..) | Row::Subscription(..) | Row::Configuration(..) | Row::Maintenance(..) => None,
+            Row::Maintenance(key, _) => Some(&key.service),
+            Row::Setting(..) | Row::Subscription(..) | Row::Configuration(..) => None,
         };
         if let Some(hash) = service.map(|key| self.hash(&key.namespace, &key.name))
             && let Some(waiting) = self.places.get(&hash).and_then(|index| self.waiting.get_mut(*index))
@@ -169,6 +172,18 @@ impl Rest {
 }
 
 impl Waiting {
+    fn push(&mut self, slot: Arc<Slot>, registry: &Registry) {
+        if registry.maintenances.covering(self.service.key(), slot.ip(), slot.port()).is_some() {
+            slot.set_under_maintenance(true);
+        }
+        slot.with(|content| {
+            self.counts = self.counts + Counts::of(&slot, content);
+            self.changed_ms = self.changed_ms.max(content.changed_ms());
+        });
+        self.slots.reserve_exact(MAX_WAITING - self.slots.len());
+        self.slots.push(slot);
+    }
+
     fn add_to(&mut self, registry: &Registry) {
         if self.slots.is_empty() {
             return;
@@ -177,14 +192,9 @@ impl Waiting {
         if registry.unlisted.any(key, |_| true) {
             self.slots.iter().for_each(|slot| registry.unlisted.remove(&slot.key(key)));
         }
-        if registry.maintenances.count() > 0 {
-            for slot in &self.slots {
-                slot.set_under_maintenance(registry.maintenances.covering(key, slot.ip(), slot.port()).is_some());
-            }
-        }
-        let count = self.slots.len();
-        let replacing = self.service.add_missing(std::mem::take(&mut self.slots));
-        registry.instances.fetch_add(count - replacing.len(), Ordering::Relaxed);
+        let counts = std::mem::take(&mut self.counts);
+        let replacing = self.service.add_missing(std::mem::take(&mut self.slots), counts, self.changed_ms);
+        registry.instances.fetch_add(counts.instances - replacing.len(), Ordering::Relaxed);
         for slot in replacing {
             registry.apply(Row::Instance(slot.key(key), Some(slot.instance())), 0, false);
         }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::RwLock;
 
-use super::{Change, Registry};
+use super::{Change, Registry, Slot};
 use crate::model::ServiceKey;
 use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceKey};
 
@@ -76,14 +76,12 @@ impl Registry {
         self.maintenances.put(key.clone(), new);
         let service = self.find_service(&key.service)?;
         let mut slots = service.slots();
-        slots.retain(|slot| {
-            let is_covered = || self.maintenances.covering(&key.service, slot.ip(), slot.port()).is_some();
-            key.endpoint.covers(slot.ip(), slot.port()) && slot.set_under_maintenance(is_covered())
-        });
+        slots.retain(|slot| key.endpoint.covers(slot.ip(), slot.port()));
+        let is_covered = |slot: &Slot| self.maintenances.covering(&key.service, slot.ip(), slot.port()).is_some();
+        let slots = service.set_maintenances(slots, is_covered);
         if slots.is_empty() {
             return None;
         }
-        service.drop_lists();
         Some(Change::Maintenance { service, slots })
     }
 }

@@ -14,13 +14,15 @@ use std::sync::{Arc, OnceLock};
 use hashbrown::{HashMap, HashTable};
 use parking_lot::RwLock;
 
+use super::census::{Census, Counts};
 use super::{Service, fitting_capacity};
-use crate::model::ServiceKey;
+use crate::model::{GROUP_SEPARATOR, ServiceKey, group_end};
 
 /// A namespace with at least one service. The registry removes a namespace together with its last service.
 pub(crate) struct Namespace {
     name: Arc<str>,
     services: RwLock<Services>,
+    census: Arc<Census>,
 }
 
 #[derive(Default)]
@@ -28,6 +30,8 @@ struct Services {
     by_name: HashMap<Arc<str>, Arc<Service>, foldhash::fast::RandomState>,
     in_order: BTreeMap<Arc<str>, Arc<Service>>,
     by_dotted: OnceLock<Dotted>,
+    /// The number of services for each beginning `group@@` of their names.
+    groups: HashMap<String, usize, foldhash::fast::RandomState>,
 }
 
 /// Finds services by their [dotted names](ServiceKey::dotted).
@@ -58,20 +62,25 @@ impl Dotted {
     }
 }
 
+/// Returns the beginning `group@@` of a name.
+fn group_of(name: &str) -> &str {
+    group_end(name).and_then(|end| name.get(..end + GROUP_SEPARATOR.len())).unwrap_or(name)
+}
+
 impl Services {
     /// The services whose names start with `prefix`, sorted by name. The names begin with the group (`group@@name`).
-    fn starting_with(&self, prefix: &str) -> impl Iterator<Item = &Arc<Service>> {
+    fn starting_with(&self, prefix: &str) -> impl Iterator<Item = (&Arc<str>, &Arc<Service>)> + use<'_> {
         // The name of a service can't contain the greatest of all characters. So `end` is greater than every name that
         // starts with `prefix`.
         let end = [prefix, "\u{10ffff}"].concat();
         let range = (Bound::Included(prefix), Bound::Excluded(&*end));
-        self.in_order.range::<str, _>(range).map(|(_, service)| service)
+        self.in_order.range::<str, _>(range)
     }
 }
 
 impl Namespace {
     pub(super) fn new(name: Arc<str>) -> Self {
-        Self { name, services: RwLock::default() }
+        Self { name, services: RwLock::default(), census: Arc::default() }
     }
 
     /// The id of the namespace, for example `public`.
@@ -99,14 +108,61 @@ impl Namespace {
 
     /// The number of services whose names start with `prefix`. The names begin with the group (`group@@name`).
     pub(crate) fn count(&self, prefix: &str) -> usize {
-        self.services.read().starting_with(prefix).count()
+        let services = self.services.read();
+        let kept = if prefix.is_empty() { Some(services.in_order.len()) } else { services.groups.get(prefix).copied() };
+        kept.unwrap_or_else(|| services.starting_with(prefix).count())
     }
 
-    /// One page of the services whose grouped names (`group@@name`) start with `prefix`, in order of names. `range`
-    /// says which of these services are on the page, counted from 0. Only the services of the page are cloned.
-    pub(crate) fn page(&self, prefix: &str, range: Range<usize>) -> Vec<Arc<Service>> {
+    /// One page of the services whose grouped names (`group@@name`) start with `prefix` and that pass `test`, in order
+    /// of names. `range` says which of these services are on the page, counted from 0. The namespace stays locked while
+    /// `test` runs, so it must be quick.
+    pub(crate) fn page(
+        &self,
+        prefix: &str,
+        range: Range<usize>,
+        test: impl Fn(&str, &Service) -> bool,
+    ) -> Vec<Arc<Service>> {
         let services = self.services.read();
-        services.starting_with(prefix).skip(range.start).take(range.len()).cloned().collect()
+        let passing = services.starting_with(prefix).filter(|(name, service)| test(name, service));
+        passing.skip(range.start).take(range.len()).map(|(_, service)| service.clone()).collect()
+    }
+
+    /// The names of all services that start with `prefix`, in order.
+    pub(crate) fn names(&self, prefix: &str) -> Vec<Arc<str>> {
+        self.services.read().starting_with(prefix).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Finds the services with this [name](ServiceKey::plain_name) in all groups.
+    pub(crate) fn named(&self, plain_name: &str) -> Vec<Arc<Service>> {
+        let services = self.services.read();
+        let mut found = Vec::from_iter(services.by_name.get(plain_name).cloned());
+        for name in services.groups.keys().map(|group| [group, plain_name].concat()) {
+            found.extend(services.by_name.get(&*name).cloned());
+            found.extend(services.starting_with(&(name + GROUP_SEPARATOR)).map(|(_, service)| service.clone()));
+        }
+        found.retain(|service| service.key().plain_name() == plain_name);
+        found.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+        found.dedup_by(|a, b| a.key() == b.key());
+        found
+    }
+
+    /// The numbers of the instances in all services.
+    pub(crate) fn counts(&self) -> Counts {
+        self.census.counts()
+    }
+
+    /// The number of services that have an instance.
+    pub(crate) fn populated(&self) -> usize {
+        self.census.populated()
+    }
+
+    /// The services that have an [unhealthy](Counts::unhealthy) instance, sorted by name.
+    pub(crate) fn unwell(&self) -> Vec<Arc<Service>> {
+        self.census.unwell().iter().filter_map(|name| self.service(name)).collect()
+    }
+
+    pub(crate) fn unwell_count(&self) -> usize {
+        self.census.unwell_count()
     }
 
     /// Returns the service with this name, and whether it is new. A missing service is created.
@@ -115,7 +171,9 @@ impl Namespace {
         if let Some(service) = services.by_name.get(name) {
             return (service.clone(), false);
         }
-        let service = Arc::new(Service::new(ServiceKey { namespace: self.name.clone(), name: name.clone() }));
+        let key = ServiceKey { namespace: self.name.clone(), name: name.clone() };
+        let service = Arc::new(Service::counted_in(key, self.census.clone()));
+        *services.groups.entry_ref(group_of(name)).or_default() += 1;
         services.by_name.insert(name.clone(), service.clone());
         services.in_order.insert(name.clone(), service.clone());
         if let Some(index) = services.by_dotted.get_mut() {
@@ -129,6 +187,10 @@ impl Namespace {
         let mut services = self.services.write();
         let service = services.by_name.remove(name)?;
         services.in_order.remove(name);
+        match services.groups.get_mut(group_of(name)) {
+            Some(count @ 2..) => *count -= 1,
+            _ => _ = services.groups.remove(group_of(name)),
+        }
         if let Some(index) = services.by_dotted.get_mut() {
             index.remove(&service);
         }
@@ -157,10 +219,10 @@ mod tests {
         let namespace = namespace(["G@@c", "G2@@a", "G@@a", "F@@z", "G@@b", "G@@Z"].map(String::from));
         assert_eq!(names(&namespace.services()), ["F@@z", "G2@@a", "G@@Z", "G@@a", "G@@b", "G@@c"]);
         assert_eq!((namespace.count("G@@"), namespace.count(""), namespace.count("H@@")), (4, 6, 0));
-        assert_eq!(names(&namespace.page("G@@", 1..3)), ["G@@a", "G@@b"]);
-        assert_eq!(names(&namespace.page("", 5..9)), ["G@@c"]);
+        assert_eq!(names(&namespace.page("G@@", 1..3, |_, _| true)), ["G@@a", "G@@b"]);
+        assert_eq!(names(&namespace.page("", 5..9, |_, _| true)), ["G@@c"]);
         assert!(namespace.remove_service("G@@a").is_some_and(|(_, is_empty)| !is_empty));
-        assert_eq!(names(&namespace.page("G@@", 1..3)), ["G@@b", "G@@c"]);
+        assert_eq!(names(&namespace.page("G@@", 1..3, |_, _| true)), ["G@@b", "G@@c"]);
     }
 
     #[test]

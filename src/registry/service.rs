@@ -19,6 +19,7 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::RwLock;
 
+use super::census::{Census, Counts};
 use super::cluster::ClusterEntry;
 use super::lists::{ListKey, Lists, ServiceView};
 use super::numbers::Numbers;
@@ -39,23 +40,6 @@ static DEFAULT_CLUSTER_SETTINGS: LazyLock<Arc<ClusterSettings>> = LazyLock::new(
 /// small steps. Nacos looks for missing heartbeats every 5 s, so there the delay is 0 to 5 s (`spec/health.md` 1.2).
 pub(crate) const EXPIRY_GRACE_MS: u64 = 1_000;
 
-/// The numbers of clusters and instances of a service, all counted at one moment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Counts {
-    /// Number of clusters (groups of instances within the service), including empty ones.
-    pub clusters: usize,
-    /// Number of ephemeral and persistent instances, including disabled ones.
-    pub instances: usize,
-    /// Number of healthy instances, including disabled ones.
-    pub healthy: usize,
-    /// Number of enabled instances, including unhealthy ones.
-    pub enabled: usize,
-    /// Number of instances that clients can use: they are healthy and enabled.
-    pub serving: usize,
-    /// When an instance changed last, in Unix ms; 0 if that is not known.
-    pub changed_ms: u64,
-}
-
 /// The settings, clusters and instances of a service, guarded by one lock.
 #[derive(Default)]
 struct State {
@@ -65,9 +49,11 @@ struct State {
     clusters: Vec<ClusterEntry>,
     /// All instances. The table finds an instance by a hash, see [`hash`].
     slots: HashTable<Arc<Slot>>,
-    /// Number of persistent instances. Most services have none, and then a heartbeat only has to look for an ephemeral
-    /// instance.
-    persistent: usize,
+    counts: Counts,
+    /// When an instance was last added or changed, in Unix ms. It is 0 if that is not known, or if there is no instance.
+    changed_ms: u64,
+    /// Whether the index by address has the instances.
+    is_indexed: bool,
     /// The ids in `slots` that are numbers.
     numbers: Numbers,
 }
@@ -93,6 +79,8 @@ pub struct Service {
     /// The hash of `key`. Nodes send this number instead of the key when they compare their services.
     number: u64,
     lists: RwLock<Lists>,
+    /// The sums of the namespace.
+    census: Arc<Census>,
 }
 
 /// Hashes everything that identifies an instance within its service. The table `State::slots` uses this hash.
@@ -125,7 +113,6 @@ impl State {
 
     fn insert(&mut self, hash: u64, slot: Arc<Slot>) {
         self.ensure_cluster(slot.cluster()).instances += 1;
-        self.persistent += usize::from(!slot.is_ephemeral());
         self.slots.insert_unique(hash, slot, hash_slot);
     }
 
@@ -149,8 +136,14 @@ impl State {
 }
 
 impl Service {
+    /// Creates a service that belongs to no namespace.
     pub(crate) fn new(key: ServiceKey) -> Self {
+        Self::counted_in(key, Arc::default())
+    }
+
+    pub(super) fn counted_in(key: ServiceKey, census: Arc<Census>) -> Self {
         Self {
+            census,
             number: digest::of_service(&key),
             key,
             state: RwLock::default(),
@@ -211,7 +204,7 @@ impl Service {
     /// returned.
     pub(crate) fn find_either(&self, cluster: &str, ip: &str, port: i32) -> Option<Arc<Slot>> {
         let state = self.state.read();
-        let persistent = if state.persistent == 0 { None } else { state.find(cluster, ip, port, false) };
+        let persistent = if state.counts.persistent == 0 { None } else { state.find(cluster, ip, port, false) };
         persistent.or_else(|| state.find(cluster, ip, port, true)).cloned()
     }
 
@@ -228,7 +221,7 @@ impl Service {
     /// Number of ephemeral instances.
     pub(crate) fn ephemeral_count(&self) -> usize {
         let state = self.state.read();
-        state.slots.len() - state.persistent
+        state.slots.len() - state.counts.persistent
     }
 
     /// Whether the service has no instances.
@@ -249,29 +242,21 @@ impl Service {
 
     /// Whether clients find an instance to send their requests to.
     pub(crate) fn has_usable(&self) -> bool {
-        self.any(|slot| slot.is_usable())
+        self.counts().usable > 0
     }
 
-    pub(crate) fn count_usable(&self, test: impl Fn(&Slot) -> bool) -> usize {
-        self.state.read().slots.iter().filter(|slot| slot.is_usable() && test(slot)).count()
-    }
-
-    /// Counts clusters and instances. This looks at every instance.
     pub(crate) fn counts(&self) -> Counts {
-        let state = self.state.read();
-        let clusters = state.clusters.len();
-        let mut counts =
-            Counts { clusters, instances: state.slots.len(), healthy: 0, enabled: 0, serving: 0, changed_ms: 0 };
-        for slot in &state.slots {
-            slot.with(|instance| {
-                counts.healthy += usize::from(instance.healthy);
-                let is_enabled = instance.enabled && !slot.is_under_maintenance();
-                counts.enabled += usize::from(is_enabled);
-                counts.serving += usize::from(instance.healthy && is_enabled);
-                counts.changed_ms = counts.changed_ms.max(instance.changed_ms());
-            });
-        }
-        counts
+        self.state.read().counts
+    }
+
+    /// Returns the number of clusters, including empty ones.
+    pub(crate) fn cluster_count(&self) -> usize {
+        self.state.read().clusters.len()
+    }
+
+    /// Returns when an instance was last added or changed, in Unix ms, or 0 if that is not known.
+    pub(crate) fn changed_ms(&self) -> u64 {
+        self.state.read().changed_ms
     }
 
     /// Returns the settings, the clusters and the instances that the service has at this moment. The instances are
@@ -466,7 +451,7 @@ impl Service {
 
     /// Whether the service has a persistent instance.
     pub(crate) fn has_persistent(&self) -> bool {
-        self.state.read().persistent > 0
+        self.counts().persistent > 0
     }
 
     /// Returns everything that must be on disk for this service: its settings, its clusters and its instances.
@@ -494,7 +479,7 @@ impl Service {
     pub(crate) fn agreed_rows(&self) -> Vec<Row> {
         let state = self.state.read();
         let mut rows = self.settings_rows_of(&state);
-        if state.persistent > 0 {
+        if state.counts.persistent > 0 {
             let persistent = state.slots.iter().filter(|slot| !slot.is_ephemeral());
             rows.extend(persistent.map(|slot| Row::Instance(slot.key(&self.key), Some(slot.instance()))));
         }

@@ -17,7 +17,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use super::digest;
-use crate::model::address::names;
 use crate::model::command::Presumption;
 use crate::model::fact::SAME_BEAT_MS;
 use crate::model::stored::KeyRef;
@@ -173,11 +172,6 @@ impl Slot {
         self.port
     }
 
-    /// Whether `address` names this instance, either as `ip` or as `ip:port`, in any spelling.
-    pub(crate) fn is_at(&self, address: &str) -> bool {
-        names(address, &self.ip, self.port)
-    }
-
     /// Whether the instance is ephemeral. An ephemeral instance is removed when its client sends no more heartbeats.
     pub(crate) fn is_ephemeral(&self) -> bool {
         self.ephemeral
@@ -216,9 +210,9 @@ impl Slot {
         self.has(MAINTENANCE)
     }
 
-    /// Returns whether this is a change.
-    pub(super) fn set_under_maintenance(&self, is_covered: bool) -> bool {
-        self.set_flag(MAINTENANCE, is_covered)
+    /// Once the slot is in a service, only that service calls this, because it counts its instances.
+    pub(super) fn set_under_maintenance(&self, is_covered: bool) {
+        self.set_flag(MAINTENANCE, is_covered);
     }
 
     /// Whether clients would send requests to the instance.
@@ -233,23 +227,35 @@ impl Slot {
     }
 
     /// Replaces the content of the instance, and returns the previous content.
-    pub(super) fn set(&self, instance: Arc<Instance>) -> Arc<Instance> {
+    pub(super) fn set(&self, mut instance: Arc<Instance>) -> Arc<Instance> {
         self.digest.store(digest::of_instance(self.address(), self.ephemeral, &instance), Ordering::Relaxed);
         self.lateness_ms.store(lateness_ms(&instance), Ordering::Relaxed);
         let is_healthy = instance.healthy;
-        let before = std::mem::replace(&mut *self.instance.write(), instance);
+        let mut stored = self.instance.write();
+        match (Arc::get_mut(&mut stored), Arc::get_mut(&mut instance)) {
+            // The instance stays where it is in memory. A mass change would otherwise leave as many holes as it fills.
+            (Some(old), Some(new)) => std::mem::swap(old, new),
+            _ => std::mem::swap(&mut *stored, &mut instance),
+        }
+        drop(stored);
         if is_healthy {
             self.end_presumption();
             self.set_closed_port(false);
         }
-        before
+        instance
     }
 
     /// Returns the instance as it is shown, unless it is presumed dead, because clients don't get it then.
     pub fn for_clients(&self) -> Option<Arc<Instance>> {
+        self.with_for_clients(Arc::clone).map(|content| self.show(content))
+    }
+
+    /// Passes the stored content to `read`, unless the instance is presumed dead.
+    pub(crate) fn with_for_clients<R>(&self, read: impl FnOnce(&Arc<Instance>) -> R) -> Option<R> {
         // `set` ends the presumption last. Reading it first keeps a returning instance from showing as unhealthy.
         let is_presumed_dead = self.is_presumed_dead();
-        Some(self.shown()).filter(|instance| instance.healthy || !is_presumed_dead)
+        let content = self.instance.read();
+        if content.healthy || !is_presumed_dead { Some(read(&content)) } else { None }
     }
 
     /// The hash of the address of the instance. It is equal on all nodes, see `digest::of_address`.

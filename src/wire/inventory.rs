@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::model::Metadata;
 use crate::model::maintenance::Endpoint;
 use crate::model::restart::Restoration;
 use crate::model::{GROUP_SEPARATOR, ServiceKey};
@@ -199,7 +200,17 @@ pub(crate) struct Instance {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) maintenance: bool,
     pub(crate) weight: f64,
-    pub(crate) metadata: BTreeMap<String, String>,
+    /// They are shared with the registry, so an answer that is too large is refused before it takes memory.
+    #[serde(serialize_with = "write_object", deserialize_with = "read_object")]
+    pub(crate) metadata: Metadata,
+}
+
+fn write_object<S: Serializer>(metadata: &Metadata, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_map(metadata.iter())
+}
+
+fn read_object<'de, D: Deserializer<'de>>(source: D) -> Result<Metadata, D::Error> {
+    BTreeMap::<String, String>::deserialize(source).map(Metadata::from_iter)
 }
 
 #[derive(Serialize, Deserialize)]

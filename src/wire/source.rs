@@ -165,6 +165,12 @@ impl Choice {
         self.takes_in(Some(key.namespace()), key.group(), key.data_id())
     }
 
+    /// Returns the data ids of the patterns, if there are patterns and each of them spells its data id out.
+    pub(crate) fn data_ids(&self) -> Option<BTreeSet<&str>> {
+        let ids: BTreeSet<&str> = self.only.iter().filter_map(|pattern| pattern.rsplit('/').next()).collect();
+        if ids.is_empty() || ids.iter().any(|id| id.is_empty() || id.contains('*')) { None } else { Some(ids) }
+    }
+
     fn takes_in(&self, namespace: Option<&str>, group: &str, data_id: &str) -> bool {
         self.only.is_empty() || self.patterns_for(namespace).any(|pattern| patterns::fits(pattern, group, data_id))
     }

@@ -36,6 +36,7 @@ mod fuzz;
 mod grpc;
 mod journal;
 mod kill;
+mod large_node;
 mod like_2;
 mod limits;
 mod logs;

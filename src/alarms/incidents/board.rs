@@ -16,7 +16,7 @@ use crate::model::journal::{Ending, Entry, Why};
 use crate::model::labels::Labels;
 use crate::model::mutes::Mutes;
 use crate::model::swing::{Fall, Report, Swing};
-use crate::registry::Registry;
+use crate::registry::{Registry, fitting_capacity};
 
 /// At most this many services have a state. Above half of that, states at rest are forgotten.
 const MAX_STATES: usize = 40_000;
@@ -32,15 +32,15 @@ pub(super) struct Board {
     pub(super) states: HashMap<ServiceKey, Box<State>>,
     /// The services whose memos are outdated.
     pub(super) changed: HashSet<ServiceKey>,
-    /// Whether a state may not be at rest. This spares an idle node the search for one.
-    pub(super) is_busy: bool,
+    /// The services whose states may not be at rest. Nobody has to look at the others for an incident.
+    pub(super) restless: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
     /// The names of the namespaces as of the last look.
     pub(super) labels: Labels,
 }
 
 fn usable(registry: &Registry, key: &ServiceKey) -> usize {
-    registry.find_service(key).map_or(0, |service| service.count_usable(|_| true))
+    registry.find_service(key).map_or(0, |service| service.counts().usable)
 }
 
 fn minimum(registry: &Registry, key: &ServiceKey) -> usize {
@@ -55,6 +55,16 @@ fn essence(state: &State) -> impl PartialEq + use<> {
 }
 
 impl Board {
+    /// Whether the next look has anything to do.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.changed.is_empty() || !self.restless.is_empty()
+    }
+
+    fn not_at_rest(&self) -> impl Iterator<Item = (&ServiceKey, &State)> {
+        let states = self.restless.iter().filter_map(|key| Some((key, &**self.states.get(key)?)));
+        states.filter(|(_, state)| !state.is_at_rest())
+    }
+
     /// Continues with stored states. Each count is made to agree with the registry as it was before the `reports`.
     pub(super) fn resume(&mut self, registry: &Registry, reports: &[(ServiceKey, Report)], downtime_ms: u64, now: Now) {
         for (key, state) in &mut self.states {
@@ -62,7 +72,7 @@ impl Board {
             state.count.times_mut().filter(|ms| **ms > 0).for_each(|ms| *ms += downtime_ms);
             if !state.is_at_rest() {
                 state.resume(now);
-                self.is_busy = true;
+                self.restless.insert(key.clone());
                 self.changed.insert(key.clone());
             }
         }
@@ -107,7 +117,7 @@ impl Board {
         if self.states.len() >= MAX_STATES && !self.states.contains_key(key) {
             return None;
         }
-        self.is_busy = true;
+        self.restless.insert(key.clone());
         let state = self.states.entry(key.clone()).or_default();
         if state.counted_ms.is_none() && usable > 0 {
             state.count.assume(usable, now.ms);
@@ -168,7 +178,8 @@ impl Board {
             self.changed.extend(state.counted_ms.or(state.written_off_ms).map(|_| key.clone()));
             false
         });
-        self.is_busy = !self.changed.is_empty() || states.values().any(|state| !state.is_at_rest());
+        self.restless.retain(|key| states.get(key).is_some_and(|state| !state.is_at_rest()));
+        self.restless.shrink_to(fitting_capacity(self.restless.len(), self.restless.capacity()));
         self.states = states;
         entries
     }
@@ -194,7 +205,7 @@ impl Board {
 
     /// Takes in which services have subscribers on this member, and begins or renews their demands.
     pub(super) fn ask(&mut self, registry: &Registry, mut asked: Vec<ServiceKey>, now: Now) {
-        asked.extend(self.states.iter().filter(|(_, state)| state.minimum > 0).map(|(key, _)| key.clone()));
+        asked.extend(self.not_at_rest().filter(|(_, state)| state.minimum > 0).map(|(key, _)| key.clone()));
         asked.retain(|key| !self.is_muted(key) && !registry.find_service(key).is_some_and(|one| one.has_usable()));
         for key in asked {
             if let Some(state) = self.state(&key, 0, now) {
@@ -210,7 +221,7 @@ impl Board {
     /// subscribers, which may have moved.
     pub(super) fn to_compare(&self, now: Now, wants_all: bool, has_asked: bool) -> Vec<ServiceKey> {
         let mut keys = Vec::new();
-        for (key, state) in self.states.iter().filter(|(_, state)| !state.is_at_rest()) {
+        for (key, state) in self.not_at_rest() {
             let is_urgent = state.is_due(now) || state.watch.as_ref().is_some_and(|one| one.was_awaited.is_none());
             let may_begin = state.phase == Phase::Waiting && state.form(now).is_some();
             let may_change = state.watch.is_some() || state.phase.is_open() || may_begin;
@@ -227,7 +238,7 @@ impl Board {
     /// Says what this member sees of the `asked` services, and of those that have an incident here. The caller adds
     /// subscribers and listeners.
     pub(super) fn sights(&self, registry: &Registry, asked: &[ServiceKey], now: Now) -> Vec<Sight> {
-        let open = self.states.iter().filter(|(_, state)| state.is_open()).map(|(key, _)| key).take(MAX_COMPARED);
+        let open = self.not_at_rest().filter(|(_, state)| state.is_open()).map(|(key, _)| key).take(MAX_COMPARED);
         let keys: BTreeSet<&ServiceKey> = asked.iter().take(MAX_COMPARED).chain(open).collect();
         let sight = |key: &ServiceKey| {
             let state = self.states.get(key).map(|state| State::clone(state)).unwrap_or_default();
@@ -252,24 +263,25 @@ impl Board {
         &mut self,
         registry: &Registry,
         asked: &[ServiceKey],
-        sights: Vec<Sight>,
+        mut sights: Vec<Sight>,
         now: Now,
     ) -> Vec<Entry> {
-        let mut by_service = HashMap::<ServiceKey, Vec<Sight>>::default();
-        for mut sight in sights.into_iter().filter(|sight| !self.is_muted(&sight.service)) {
+        sights.retain(|sight| !self.is_muted(&sight.service));
+        for sight in &mut sights {
             sight.series.take().into_iter().for_each(|one| one.put_into(&mut sight.state, now.unstable_ms));
-            by_service.entry(sight.service.clone()).or_default().push(sight);
         }
+        sights.sort_by_cached_key(|sight| sight.service.clone());
         let mut entries = Vec::new();
         let asked: HashSet<_> = asked.iter().collect();
-        for (key, sights) in by_service {
+        for sights in sights.chunk_by(|one, next| one.service == next.service) {
+            let Some(key) = sights.first().map(|sight| sight.service.clone()) else { continue };
             let usable = if self.states.contains_key(&key) { 0 } else { usable(registry, &key) };
             let Some(state) = self.state(&key, usable, now) else { continue };
             let before = essence(state);
             if asked.contains(&key) {
-                state.compare(&key, &sights, now, &mut entries);
+                state.compare(&key, sights, now, &mut entries);
             } else {
-                state.learn(&sights, now);
+                state.learn(sights, now);
             }
             if essence(state) != before {
                 self.changed.insert(key);
@@ -285,6 +297,6 @@ impl Board {
     }
 
     pub(super) fn incidents(&self, now: Now) -> Vec<Incident> {
-        self.states.iter().filter_map(|(key, state)| state.incident(key, now)).collect()
+        self.not_at_rest().filter_map(|(key, state)| state.incident(key, now)).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 mod properties;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::*;
 use crate::commit::direct::carry_out_into;
@@ -68,7 +68,7 @@ impl Node {
     }
 
     fn look(&mut self) {
-        assert!(self.board.is_busy || self.board.states.values().all(|state| state.is_at_rest()));
+        assert!(self.board.states.iter().all(|(key, state)| state.is_at_rest() || self.board.restless.contains(key)));
         self.alive_s = self.seconds + 1;
         self.unsettled_s = if self.is_apart { self.seconds } else { self.unsettled_s };
         let mut reports = self.feed.take_reports();

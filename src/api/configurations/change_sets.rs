@@ -15,10 +15,10 @@ use bytes::Bytes;
 use super::listen::Listening;
 use super::plan::{self, Prepared};
 use super::publish::{self, Checks, Publisher};
-use super::{check_serving, goals, has_doubt, may, require, shared, texts, variants};
+use super::{check_serving, goals, has_doubt, may, reads_all, require, search, shared, texts, variants};
 use crate::api::survey::{self, Question, Replies};
 use crate::api::{Admitted, App};
-use crate::auth::access::{Access, Action, Names};
+use crate::auth::access::Action;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{LabelText, Outcome};
 use crate::model::configuration::{ChangeSet, Condition, Key, Operation, origin};
@@ -137,10 +137,6 @@ pub(super) fn is_visible(app: &App, admitted: &Admitted, set: &ChangeSet) -> boo
     set.namespaces.iter().all(|id| reads_all(app, admitted, id)) || !keys(app, admitted, set).is_empty()
 }
 
-fn reads_all(app: &App, admitted: &Admitted, namespace: &str) -> bool {
-    admitted.would_have(app, Access::Configuration(Action::Read), || Names::group(namespace, "*"))
-}
-
 /// Returns the change sets that the caller may see, the newest first. `*` stands for all namespaces. This is slow work.
 pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Vec<(u64, Arc<ChangeSet>)>> {
     let namespace = if namespace == "*" { None } else { Some(Key::namespace_of(namespace)?) };
@@ -166,7 +162,7 @@ pub(crate) fn source(app: &App, admitted: &Admitted, choice: Choice, with_past: 
     admitted.require_current()?;
     let choice = choice.checked()?;
     let namespace = goals::readable(app, admitted, choice.namespace.as_deref().unwrap_or_default())?;
-    let mut found = app.registry.configurations().list(Some(&namespace));
+    let mut found = search::candidates_of(app, &namespace, &choice);
     found.retain(|(key, _)| choice.takes_key(key) && may(app, admitted, Action::Read, key));
     source::check_size(found.len(), found.iter().map(|(_, one)| one.content.text.size()).sum())?;
     let mut source = Source::default();

@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::publish::copies;
-use super::search::{Query, search};
-use super::{change_sets, has_doubt, may, removals};
+use super::search::{Query, candidates_of, hits};
+use super::{change_sets, has_doubt, may, reads_all, removals};
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
@@ -55,7 +55,10 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
         Origin::Files(files) => of_source(app, admitted, import::of_files(decoded(files)?, choice)?, target)?,
         Origin::Namespace(from) => {
             let mut goals = Goals::default();
-            for (key, found) in app.registry.configurations().list(Some(&readable(app, admitted, &from)?)) {
+            let (from, everything) = (readable(app, admitted, &from)?, Choice::default());
+            // What the caller may not read is spared, whether it is chosen or not.
+            let sought = if reads_all(app, admitted, &from) { choice } else { &everything };
+            for (key, found) in candidates_of(app, &from, sought) {
                 let copy = Key::new(target, key.group(), key.data_id())?;
                 if !may(app, admitted, Action::Read, &key) {
                     goals.reach.spared.insert([key.group(), key.data_id()].join("/"));
@@ -109,7 +112,7 @@ pub(super) fn unknown(app: &App, admitted: &Admitted, namespace: &str) -> Error 
 /// Returns the id of a namespace in which the caller may read some configurations.
 pub(super) fn readable(app: &App, admitted: &Admitted, namespace: &str) -> Result<String> {
     let namespace = Key::namespace_of(namespace)?.to_owned();
-    if !search(app, admitted, &Query { tenant: namespace.clone(), ..Query::default() })?.is_empty() {
+    if hits(app, admitted, &Query { tenant: namespace.clone(), ..Query::default() })?.len() > 0 {
         return Ok(namespace);
     }
     let is_empty = Error::Input(format!("there are no configurations in the namespace {namespace}"));

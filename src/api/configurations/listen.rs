@@ -195,25 +195,33 @@ pub(crate) async fn ask_who_listens(app: &App, admitted: &Admitted, key: Key) ->
     Ok(survey::ask(app, admitted, Question::Listeners(key)).await)
 }
 
-/// Describes the listeners of this node, of one key or at one address. This is slow work.
-pub(in crate::api) fn describe(app: &App, key: Option<&Key>, address: Option<IpAddr>) -> Vec<Listening> {
-    app.push.listeners().describe(key, |key, identity, md5| {
-        if address.is_some_and(|address| address.to_canonical() != identity.reader.address) {
-            return None;
-        }
-        let shown = shown_md5(app, identity, key, md5);
-        Some(Listening {
-            key: key.clone(),
-            address: identity.reader.address,
-            labels: identity.reader.labels.clone(),
-            app: identity.app.to_string(),
-            agent: identity.agent.to_string(),
-            user: identity.user.as_deref().map(str::to_owned),
-            has_hidden_text: shown.is_none(),
-            md5: shown.unwrap_or_default(),
-            is_current: is_current(app, identity, key, md5),
-        })
-    })
+/// Returns the listeners of a key on this node.
+pub(in crate::api) fn describe(app: &App, key: &Key) -> Vec<Listening> {
+    app.push.listeners().describe(key, |identity, md5| listening(app, identity, key, md5))
+}
+
+/// Returns what the clients at an address listen to on this node.
+pub(in crate::api) fn describe_at(app: &App, address: IpAddr) -> Vec<Listening> {
+    let mut all = Vec::new();
+    for listener in app.push.listeners().all(|identity| identity.reader.address == address.to_canonical()) {
+        all.extend(listener.cached().iter().map(|(key, md5)| listening(app, listener.identity(), key, md5)));
+    }
+    all
+}
+
+fn listening(app: &App, identity: &Identity, key: &Key, md5: &str) -> Listening {
+    let shown = shown_md5(app, identity, key, md5);
+    Listening {
+        key: key.clone(),
+        address: identity.reader.address,
+        labels: identity.reader.labels.clone(),
+        app: identity.app.to_string(),
+        agent: identity.agent.to_string(),
+        user: identity.user.as_deref().map(str::to_owned),
+        has_hidden_text: shown.is_none(),
+        md5: shown.unwrap_or_default(),
+        is_current: is_current(app, identity, key, md5),
+    }
 }
 
 /// Returns what people see in the place of a listener's `md5`. That of a text with a secret would help to guess it. An

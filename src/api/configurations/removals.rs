@@ -31,7 +31,7 @@ pub(super) fn find(
     }
     let groups: HashSet<&str> = named.iter().map(Key::group).chain(choice.group.as_deref()).collect();
     let (mut removed, mut spared) = (Vec::new(), Vec::new());
-    for (key, found) in namespaces.into_iter().flat_map(|id| app.registry.configurations().list(Some(id))) {
+    for (key, found) in namespaces.into_iter().flat_map(|id| super::search::candidates_of(app, id, choice)) {
         let (group, data_id) = (key.group(), key.data_id());
         let is_chosen = choice.takes_key(&key) && (choice.group.is_none() || groups.contains(group));
         if !is_chosen || named.contains(&key) || !may(app, admitted, Action::Read, &key) {

@@ -1,6 +1,7 @@
-//! The use cases that find configurations by patterns or numbers. They look at every key, so they are slow work.
+//! The use cases that find configurations by patterns or numbers. They may look at every key, so they are slow work.
 
 use std::collections::{BTreeMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
@@ -11,14 +12,14 @@ use super::{check_serving, may, require};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names, may_look_into};
 use crate::error::{Error, Result};
-use crate::model::configuration::{Configuration, Content, Key, Kind, detail};
+use crate::model::configuration::{Content, Key, Kind, detail};
 use crate::model::pattern::Part;
+use crate::registry::Configurations;
+pub(crate) use crate::registry::Found;
+use crate::wire::source::Choice;
 
 /// The length of the longest pattern in bytes.
 const MAX_PATTERN_BYTES: usize = 1024;
-
-/// A configuration with its key.
-pub(crate) type Found = (Key, Arc<Configuration>);
 
 /// What a search asks for. An empty field asks for nothing.
 #[derive(Default)]
@@ -38,13 +39,55 @@ pub(crate) struct Query {
     pub(crate) tags: String,
     /// Names of kinds with commas, of which a configuration must have one.
     pub(crate) kinds: String,
+    /// A further test of the names and details. It runs under a lock, so it must be quick.
+    pub(crate) test: Option<Box<dyn Fn(&Key, &Content) -> bool + Send>>,
 }
 
-/// Returns the configurations that match and that the caller may read, in the order of their keys.
+/// The configurations that a search has found.
+pub(crate) enum Hits<'a> {
+    /// All of one namespace, or of all namespaces. Only those on a page are read.
+    All(&'a Configurations, Option<String>),
+    /// These are in the order of their keys.
+    Some(Vec<Found>),
+}
+
+impl Hits<'_> {
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            Self::All(table, namespace) => table.count(namespace.as_deref()),
+            Self::Some(found) => found.len(),
+        }
+    }
+
+    /// Returns those in `range`, in the order of their keys.
+    pub(crate) fn page(self, range: Range<usize>) -> Vec<Found> {
+        match self {
+            Self::All(table, namespace) => table.page(namespace.as_deref(), range),
+            Self::Some(found) => found.into_iter().skip(range.start).take(range.len()).collect(),
+        }
+    }
+
+    /// Returns those in `range`, in the order of their data ids in lower case.
+    pub(crate) fn page_by_name(self, range: Range<usize>) -> Vec<Found> {
+        if let Self::All(table, Some(namespace)) = &self {
+            return table.page_by_name(namespace, "", range);
+        }
+        let mut found = self.page(0..usize::MAX);
+        found.sort_by_cached_key(|(key, _)| key.data_id().to_lowercase());
+        Self::Some(found).page(range)
+    }
+}
+
+/// Returns all [`hits`] in the order of their keys.
+pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Vec<Found>> {
+    Ok(hits(app, admitted, query)?.page(0..usize::MAX))
+}
+
+/// Finds the configurations that match and that the caller may read.
 ///
 /// # Errors
 /// [`Error::Denied`] if the caller may read nothing in the namespace.
-pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Vec<Found>> {
+pub(crate) fn hits<'a>(app: &'a App, admitted: &Admitted, query: &Query) -> Result<Hits<'a>> {
     let is_everywhere = query.is_blurred && query.tenant == "*";
     let namespace = if is_everywhere { None } else { Some(Key::namespace_of(&query.tenant)?) };
     let (read, all) = (Access::Configuration(Action::Read), || Names::group(namespace.unwrap_or("*"), "*"));
@@ -57,24 +100,63 @@ pub(crate) fn search(app: &App, admitted: &Admitted, query: &Query) -> Result<Ve
     let (group, data_id) = (pattern(&query.group, query.is_blurred)?, pattern(&query.data_id, query.is_blurred)?);
     let text = pattern(&query.text, true)?;
     let tags = tag_patterns(query)?;
-    let fits = |pattern: &Option<Regex>, name: &str| pattern.as_ref().is_none_or(|one| one.is_match(name.as_bytes()));
-    let mut found = Vec::new();
-    for (key, configuration) in app.registry.configurations().list(namespace) {
-        let content = &configuration.content;
-        let is_wanted =
-            fits(&group, key.group()) && fits(&data_id, key.data_id()) && has_details(query, &tags, content);
-        if !is_wanted || !reads_all && !may(app, admitted, Action::Read, &key) {
-            continue;
-        }
-        // A text that damage has left incomplete must not end the search.
-        let has = |text: &Regex| texts::unpack(app, &content.text, Form::Plain).is_ok_and(|all| text.is_match(&all));
-        let has_part =
-            |part: &Part| part.matches_all() || texts::string(app, &content.text).is_ok_and(|all| part.is_in(&all));
-        if text.as_ref().is_none_or(has) && has_part(&query.text_part) {
-            found.push((key, configuration));
-        }
+    let table = app.registry.configurations();
+    let asks_details =
+        query.test.is_some() || [&query.app, &query.tags, &query.kinds].iter().any(|one| !one.is_empty());
+    let asks_text = text.is_some() || !query.text_part.matches_all();
+    if reads_all && group.is_none() && data_id.is_none() && !asks_details && !asks_text {
+        return Ok(Hits::All(table, namespace.map(str::to_owned)));
     }
-    Ok(found)
+    let fits = |pattern: &Option<Regex>, name: &str| pattern.as_ref().is_none_or(|one| one.is_match(name.as_bytes()));
+    let mut found = candidates(table, namespace, query, |key, content| {
+        let [_, its_group, its_data_id] = key.names();
+        fits(&data_id, its_data_id)
+            && fits(&group, its_group)
+            && query.test.as_ref().is_none_or(|test| test(key, content))
+            && has_details(query, &tags, content)
+    });
+    found.retain(|(key, one)| {
+        // A text that damage has left incomplete must not end the search.
+        let stored = &one.content.text;
+        let has = |text: &Regex| texts::unpack(app, stored, Form::Plain).is_ok_and(|all| text.is_match(&all));
+        let has_part = |part: &Part| part.matches_all() || texts::string(app, stored).is_ok_and(|all| part.is_in(&all));
+        (reads_all || may(app, admitted, Action::Read, key))
+            && text.as_ref().is_none_or(has)
+            && has_part(&query.text_part)
+    });
+    Ok(Hits::Some(found))
+}
+
+/// Returns the configurations that `keep` accepts, in the order of their keys. It only looks at those whose names begin
+/// as `query` says.
+fn candidates(
+    table: &Configurations,
+    namespace: Option<&str>,
+    query: &Query,
+    keep: impl Fn(&Key, &Content) -> bool,
+) -> Vec<Found> {
+    let wildcards: &[char] = if query.is_blurred { &['*', '_'] } else { &[] };
+    let [group, data_id] = [&query.group, &query.data_id].map(|text| text.split(wildcards).next().unwrap_or_default());
+    let is_one_name = !data_id.is_empty() && !query.data_id.contains('*');
+    let (Some(namespace), true) = (namespace, is_one_name) else {
+        return table.matching(Key::range(namespace, group), |key, one| keep(key, &one.content));
+    };
+    let mut found = table.page_by_name(namespace, data_id, 0..usize::MAX);
+    found.retain(|(key, one)| keep(key, &one.content));
+    found.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    found
+}
+
+/// Returns the configurations of a namespace that `choice` may take, in the order of their keys. The caller has to test
+/// each of them, and the rights.
+pub(super) fn candidates_of(app: &App, namespace: &str, choice: &Choice) -> Vec<Found> {
+    let table = app.registry.configurations();
+    let Some(data_ids) = choice.data_ids() else { return table.list(Some(namespace)) };
+    let named =
+        |id| table.page_by_name(namespace, id, 0..usize::MAX).into_iter().filter(move |(key, _)| key.data_id() == id);
+    let mut found: Vec<_> = data_ids.into_iter().flat_map(named).collect();
+    found.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    found
 }
 
 fn tag_patterns(query: &Query) -> Result<Vec<Regex>> {
@@ -135,12 +217,10 @@ pub(crate) fn by_ids(
     }
     check_serving(app, admitted)?;
     let (ids, mut found): (HashSet<u64>, _) = (ids.collect(), BTreeMap::new());
-    for (key, configuration) in app.registry.configurations().list(only) {
-        let id = key.id();
-        if ids.contains(&id) {
-            require(app, admitted, action, &key)?;
-            found.insert(id, (key, configuration));
-        }
+    let table = app.registry.configurations();
+    for (key, configuration) in table.matching(Key::range(only, ""), |key, _| ids.contains(&key.id())) {
+        require(app, admitted, action, &key)?;
+        found.insert(key.id(), (key, configuration));
     }
     Ok(found)
 }

@@ -20,11 +20,11 @@ struct Figures {
 }
 
 /// Returns the metrics as text. A caller who was `admitted` only gets the services that they may read. This looks at
-/// every instance.
+/// every service.
 pub(crate) fn page(app: &App, admitted: Option<&Admitted>) -> String {
     let mut services = HashMap::<ServiceKey, Figures>::new();
     for service in app.registry.services() {
-        services.entry(service.key().clone()).or_default().usable = service.count_usable(|_| true) as u64;
+        services.entry(service.key().clone()).or_default().usable = service.counts().usable as u64;
     }
     for (key, count) in app.push.counts() {
         services.entry(key).or_default().subscribers = count as u64;

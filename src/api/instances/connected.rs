@@ -137,6 +137,16 @@ impl Connected {
         self.keeper.lock().of(connection)
     }
 
+    /// Whether a connection holds an instance in a service that passes `test`, which runs under a lock.
+    pub(crate) fn any_service(&self, connection: u64, test: impl Fn(&ServiceKey) -> bool) -> bool {
+        self.keeper.lock().services_of(connection).any(test)
+    }
+
+    /// Returns the connections that hold an instance in a service that passes `test`, which runs under a lock.
+    pub(crate) fn connections_where(&self, test: impl Fn(&ServiceKey) -> bool) -> Vec<u64> {
+        self.keeper.lock().connections_where(test)
+    }
+
     /// Returns the connections that hold an instance, and whether its port may be tried for each.
     pub(crate) fn holders(&self, key: &InstanceKey) -> Vec<(u64, bool)> {
         self.keeper.lock().holders(key)

@@ -257,6 +257,18 @@ impl Keeper {
         held.map(|(_, key)| key.clone()).collect()
     }
 
+    /// Returns the services in which a connection holds instances.
+    pub(super) fn services_of(&self, connection: u64) -> impl Iterator<Item = &ServiceKey> {
+        let services = self.connections.get(&connection).into_iter().flat_map(|open| &open.services);
+        services.filter(|(_, held)| !held.is_empty()).map(|(service, _)| service)
+    }
+
+    /// Returns the connections that hold an instance of a service which passes `test`.
+    pub(super) fn connections_where(&self, test: impl Fn(&ServiceKey) -> bool) -> Vec<u64> {
+        let holds = self.holds.iter().filter(|(key, _)| test(&key.service)).flat_map(|(_, holds)| holds);
+        holds.map(|hold| hold.connection).collect()
+    }
+
     /// Returns the instances that a connection holds in one service.
     pub(super) fn of_service(&self, connection: u64, service: &ServiceKey) -> Vec<InstanceKey> {
         let held = self.connections.get(&connection).and_then(|open| open.services.get(service));

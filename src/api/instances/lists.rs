@@ -14,8 +14,8 @@ use crate::error::Result;
 use crate::model::{Instance, ServiceKey};
 use crate::push;
 use crate::push::list::{build, check_size, chosen, unknown_service_info, with_further_entries};
-use crate::registry::Service;
 pub(crate) use crate::registry::{DatedList, ListForm, ListKey, Slot};
+use crate::registry::{Placed, Service};
 
 /// Returns the instances of a service, also the disabled ones. `clusters` are the names of the wanted clusters, separated
 /// by commas, or empty for all.
@@ -27,6 +27,17 @@ pub(crate) fn list(service: &Service, clusters: &str) -> Vec<(Arc<Slot>, Arc<Ins
 pub(crate) fn find(app: &App, service: &Service, place: Place<'_>, ephemeral: Option<bool>) -> Option<Arc<Slot>> {
     let Some(ephemeral) = ephemeral else { return listed(&app.registry, service, place) };
     app.registry.find(&meant(&app.registry, key_at(service, place, ephemeral), Choice::Named))
+}
+
+/// Returns the instances at what a user has typed, which is `ip` or `ip:port` in any spelling. They are in the order of
+/// their services. This is slow work.
+pub(crate) fn at(app: &App, typed: &str) -> Vec<Placed> {
+    let mut found = app.registry.at(typed, None);
+    if let Some((host, Ok(port))) = typed.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
+        found.extend(app.registry.at(host, Some(port)));
+        found.sort_by(|a, b| a.0.key().cmp(b.0.key()));
+    }
+    found
 }
 
 /// Finds the instance that a reader of the API names. A persistent instance goes first.

@@ -1,26 +1,38 @@
 //! Selects the connected clients of this node that a survey asks for, and leaves out what the user may not see.
 
+use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use serde::{Deserialize, Serialize};
 
-use super::machines::{Host, User};
+use super::users::{Glance, Test, User};
 use crate::api::App;
 use crate::api::balance::{Destination, Open};
+use crate::model::address::Host;
 use crate::model::tie::Tie;
 use crate::model::{InstanceKey, ServiceKey};
 
 /// The transport that keeps connections to clients.
 pub(crate) trait Connections: Send + Sync {
-    /// Returns the clients that have introduced themselves. Each is described when the iterator reaches it.
-    fn describe(&self) -> Box<dyn Iterator<Item = Connection> + '_>;
+    /// Returns the number of clients that have introduced themselves. The other methods only tell of these too.
+    fn count(&self) -> usize;
 
-    /// Returns the same clients without their services.
+    /// Returns the chosen clients. Each is described when the iterator reaches it.
+    fn describe(&self, choice: Choice<'_>) -> Box<dyn Iterator<Item = Connection> + '_>;
+
+    /// Returns all clients without their services.
     fn open(&self) -> Vec<Open>;
 
-    /// Returns the same clients with all that they use.
-    fn users(&self) -> Vec<User>;
+    /// Calls `visit` for each client.
+    fn glance(&self, visit: &mut dyn FnMut(&Glance<'_>));
+
+    /// Returns the sources of the connections that use something which passes `test`.
+    fn sources_using(&self, test: Test<'_>) -> HashSet<SocketAddr>;
+
+    /// Returns the clients with all that they use, if they are wanted for their host and the source of their connection.
+    /// The oldest connection is asked for first.
+    fn users(&self, is_wanted: &mut dyn FnMut(&Host, SocketAddr) -> bool) -> Vec<User>;
 
     /// Asks the client of a connection to reconnect.
     fn refer(&self, connection: u64, to: Option<&Destination>);
@@ -37,6 +49,17 @@ pub(crate) trait Connections: Send + Sync {
 
     /// Asks the unheard clients for a sign of life.
     fn question_unheard(&self);
+}
+
+/// Some of the connected clients.
+#[derive(Clone, Copy)]
+pub(crate) enum Choice<'a> {
+    All,
+    /// The one whose connection comes from this address.
+    From(SocketAddr),
+    /// Those that have registered an instance of this service, or have subscribed to it.
+    OfService(&'a ServiceKey),
+    Holding(&'a InstanceKey),
 }
 
 /// What the open connections that have registered an instance show. Without any, both fields are false.
@@ -103,13 +126,17 @@ impl Connection {
 /// Returns the clients that have registered an instance, without the names of their services.
 pub(super) fn holding(app: &App, key: &InstanceKey) -> Vec<Connection> {
     let Some(connections) = connections(app) else { return Vec::new() };
-    let mut clients: Vec<_> = connections.describe().filter(|client| client.instances.first.contains(key)).collect();
+    let mut clients: Vec<_> = connections.describe(Choice::Holding(key)).collect();
     for client in &mut clients {
         client.instances.clear();
         client.subscriptions.clear();
     }
     clients.sort_unstable_by(|a, b| a.order().cmp(&b.order()));
     clients
+}
+
+pub(in crate::api) fn count(app: &App) -> usize {
+    connections(app).map_or(0, |all| all.count())
 }
 
 /// Returns the transport that keeps connections, if this node has one.

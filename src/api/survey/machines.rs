@@ -3,83 +3,27 @@
 //! One process may have several connections, and nothing says which belong together. So the clients of all protocols are
 //! only grouped by their [`Host`]. Each member reports its own clients. Instances without a connection are in every
 //! registry, so the member that asks adds them.
+//!
+//! A page takes two steps. A [`Glance`] at each client finds the hosts, and then only those on the page are described.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::collections::{BTreeMap, HashSet};
+use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::clients::{Visible, connections};
+use super::users::{Glance, Use, Used, User, glance, without_connection};
 use crate::api::App;
-use crate::api::configurations::listen;
 use crate::auth::access::{Access, Action, Names};
-use crate::model::address::{canonical, ip_of};
-use crate::model::configuration::Key;
-use crate::model::{InstanceKey, ServiceKey};
-use crate::registry::Slot;
+use crate::model::address::Host;
+use crate::model::is_app_name;
+use crate::model::pattern::Part;
+use crate::registry::{Placed, Service};
 
-/// The address of a machine. Only an instance can have a name in place of an IP address.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Host {
-    Ip(IpAddr),
-    Name(String),
-}
-
-impl Host {
-    pub(crate) fn parse(text: &str) -> Self {
-        ip_of(text).map_or_else(|| Self::Name(canonical(text).into_owned()), Self::Ip)
-    }
-
-    /// As in Nacos, a client is at the address that it has `reported`, which also holds behind NAT. But a library that
-    /// finds no address reports a loopback one, and then its `source` says more.
-    pub(crate) fn of_client(reported: IpAddr, source: IpAddr) -> Self {
-        let [reported, source] = [reported, source].map(|ip| ip.to_canonical());
-        let is_local = source == Ipv4Addr::LOCALHOST || source == Ipv6Addr::LOCALHOST;
-        Self::Ip(if reported.is_unspecified() || (reported.is_loopback() && !is_local) { source } else { reported })
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Ip(ip) => ip.fmt(f),
-            Self::Name(name) => name.fmt(f),
-        }
-    }
-}
-
-/// Something that a client uses.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Used {
-    Instance(InstanceKey),
-    Service(ServiceKey),
-    Configuration(Key),
-}
-
-impl Used {
-    fn namespace(&self) -> &str {
-        match self {
-            Self::Instance(key) => &key.service.namespace,
-            Self::Service(key) => &key.namespace,
-            Self::Configuration(key) => key.namespace(),
-        }
-    }
-}
-
-/// A gRPC connection, or those clients of Nacos 1.x on one machine that have the same names.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct User {
-    pub(crate) host: Host,
-    pub(crate) app: String,
-    /// Name and version of the client's library.
-    pub(crate) agent: String,
-    /// Where the connection comes from, and when it was opened in Unix ms.
-    pub(crate) connection: Option<(SocketAddr, u64)>,
-    /// Each with whether the client has the latest list or content. An instance always counts as current.
-    pub(crate) uses: Vec<(Used, bool)>,
-}
+/// The list of machines describes this many connections of each, so that a crowded one costs no more than its row.
+const MAX_CONNECTIONS: usize = 50;
 
 /// The machines that a survey asks for.
 #[derive(Debug, Serialize, Deserialize)]
@@ -88,119 +32,242 @@ pub(crate) struct Machines {
     /// The user whose rights decide about configurations. Without authentication, there is none.
     pub(crate) reader: Option<Arc<str>>,
     pub(crate) only: Option<Host>,
-    /// The clients of this many machines are described. The others are only named.
+    /// A peer describes the clients of this many machines. It only names the others.
     pub(crate) limit: usize,
 }
 
 /// The clients of each machine. Those beyond the limit have none.
 pub(super) type Answer = Vec<(Host, Vec<User>)>;
 
+/// The clients of each machine, each with the member that knows it.
+pub(crate) type ByHost = BTreeMap<Host, Vec<(Arc<str>, User)>>;
+
+/// A part of the list of machines.
+pub(crate) struct Page {
+    /// The number of machines on all pages.
+    pub(crate) total: usize,
+    pub(crate) machines: ByHost,
+    /// The number of connections that are left out, for each machine that has too many.
+    pub(crate) left_out: BTreeMap<Host, usize>,
+}
+
+/// What a user has typed into the filter, and the sources of this node's connections that use something of that name.
+#[derive(Default)]
+struct Search {
+    part: Part,
+    sources: HashSet<SocketAddr>,
+}
+
+impl Search {
+    /// Whether the client itself has the part: in its addresses, its application or its library.
+    fn names(&self, glance: &Glance<'_>) -> bool {
+        let Self { part, .. } = self;
+        let may_be_address = part.consists_of(|byte| byte.is_ascii_hexdigit() || b".:[]".contains(byte));
+        let is_in_address = || {
+            part.is_in(&glance.host.to_string()) || glance.source.is_some_and(|source| part.is_in(&source.to_string()))
+        };
+        part.is_in(glance.agent)
+            || (is_app_name(glance.app) && part.is_in(glance.app))
+            || (may_be_address && is_in_address())
+    }
+}
+
 impl Machines {
     /// Returns the clients that only this node knows.
     pub(super) fn on_this_node(&self, app: &App) -> Answer {
-        let mut users: Vec<User> = connections(app).map(|all| all.users()).unwrap_or_default();
-        users.extend(without_connection(app));
-        let (mut shown, mut idle, mut elsewhere) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for mut user in users.into_iter().filter(|user| self.wants_client(user)) {
-            if user.uses.is_empty() {
-                idle.push(user);
-                continue;
-            }
-            user.uses.retain(|(used, _)| self.shows(app, used));
-            if user.uses.is_empty() { _ = elsewhere.insert(user.host) } else { shown.push(user) }
-        }
-        // An idle connection belongs to no namespace, so it would put a machine of another one on this page.
-        shown.extend(idle.into_iter().filter(|user| self.visible.has_idle && !elsewhere.contains(&user.host)));
-        let mut by_host = BTreeMap::<Host, Vec<User>>::new();
-        for user in shown {
+        let hosts = match &self.only {
+            Some(only) => vec![only.clone()],
+            None => self.hosts_of_clients(app, &Search::default()),
+        };
+        let (described, named) = hosts.split_at(self.limit.min(hosts.len()));
+        let mut by_host: BTreeMap<_, _> = named.iter().map(|host| (host.clone(), Vec::new())).collect();
+        for user in self.clients_at(app, described, |_, _| true) {
             by_host.entry(user.host.clone()).or_default().push(user);
         }
-        by_host.values_mut().skip(self.limit).for_each(Vec::clear);
         by_host.into_iter().collect()
     }
 
-    /// Returns the instances that have no connection, because they send heartbeats or are persistent.
-    pub(super) fn in_registry(&self, app: &App) -> Answer {
-        let namespace = app.registry.namespace(&self.visible.namespace);
-        let services = namespace.map(|namespace| namespace.page("", 0..usize::MAX)).unwrap_or_default();
-        let mut by_host = BTreeMap::<Host, Vec<_>>::new();
-        for service in &services {
-            for slot in service.slots().into_iter().filter(|slot| slot.with(|known| known.connected_client().is_none()))
-            {
-                let host = Host::parse(slot.ip());
-                if self.wants(&host) {
-                    by_host.entry(host).or_default().push((service.key(), slot));
-                }
-            }
+    /// Finds the machines that have `part`, and describes those in the range that `rows` chooses for their number.
+    /// `peers` are the reports of the other members.
+    pub(crate) fn page(
+        &self,
+        app: &App,
+        peers: &ByHost,
+        part: &Part,
+        rows: impl FnOnce(usize) -> Range<usize>,
+    ) -> Page {
+        let (namespace, mut search) = (&*self.visible.namespace, Search { part: part.clone(), ..Search::default() });
+        let mut hosts = Vec::new();
+        if !part.matches_all() {
+            let is_sought = |used: Use<'_>| used.has_name(part) && self.shows(app, used);
+            search.sources = connections(app).map(|all| all.sources_using(&is_sought)).unwrap_or_default();
+            hosts = hosts_of_instances(app, namespace, part);
         }
-        // There may be a million instances, so only those within the limit are described.
-        by_host.values_mut().skip(self.limit).for_each(Vec::clear);
-        let describe = |host: &Host, (service, slot): &(&ServiceKey, Arc<Slot>)| User {
-            host: host.clone(),
-            app: slot.with(|known| known.app.as_deref().unwrap_or_default().to_owned()),
-            agent: String::new(),
-            connection: None,
-            uses: vec![(Used::Instance(slot.key(service)), true)],
+        hosts.extend(self.hosts_of_clients(app, &search));
+        let has_part = |(_, user): &(Arc<str>, User)| {
+            user.glance(|glance| search.names(glance) || (glance.uses_any)(&|used| used.has_name(part)))
         };
-        by_host.iter().map(|(host, all)| (host.clone(), all.iter().map(|one| describe(host, one)).collect())).collect()
+        let of_peers = peers.iter().filter(|(_, users)| part.matches_all() || users.iter().any(has_part));
+        hosts.extend(of_peers.map(|(host, _)| host.clone()));
+        hosts.sort();
+        hosts.dedup();
+        let (total, hosts) = if part.matches_all() {
+            with_all_instances(app, namespace, hosts, rows)
+        } else {
+            (hosts.len(), hosts.get(rows(hosts.len())).unwrap_or_default().to_vec())
+        };
+        let (mut described, mut left_out) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
+        let machines = self.describe(app, peers, &hosts, |host, source| {
+            // The connections that the user looks for have room of their own.
+            let count = described.entry((host.clone(), search.sources.contains(&source))).or_default();
+            *count += 1;
+            if *count > MAX_CONNECTIONS {
+                *left_out.entry(host.clone()).or_default() += 1;
+            }
+            *count <= MAX_CONNECTIONS
+        });
+        Page { total, machines, left_out }
     }
 
-    fn wants(&self, host: &Host) -> bool {
-        self.only.as_ref().is_none_or(|only| only == host)
+    /// Returns all clients of the [`only`](Self::only) machine.
+    pub(crate) fn one(&self, app: &App, peers: &ByHost) -> ByHost {
+        self.describe(app, peers, self.only.as_slice(), |_, _| true)
     }
 
-    /// A client is also found by the address that its connection comes from, because the pages show that too.
-    fn wants_client(&self, user: &User) -> bool {
-        self.wants(&user.host) || user.connection.is_some_and(|(source, _)| self.wants(&Host::Ip(source.ip())))
+    /// Returns the clients of the `hosts`, which are in order. Of this node's connections, it takes those that have `room`.
+    fn describe(
+        &self,
+        app: &App,
+        peers: &ByHost,
+        hosts: &[Host],
+        room: impl FnMut(&Host, SocketAddr) -> bool,
+    ) -> ByHost {
+        let own: Arc<str> = app.members.own().address().into();
+        let of_peers = peers.iter().filter(|(host, _)| self.only.is_some() || hosts.binary_search(host).is_ok());
+        let mut all: ByHost = of_peers.map(|(host, users)| (host.clone(), users.clone())).collect();
+        let mut users = self.clients_at(app, hosts, room);
+        for host in hosts {
+            let instances = app.registry.addresses().loose_at(&self.visible.namespace, host);
+            users.extend(instances.iter().map(|instance| user_of(host, instance)));
+        }
+        for user in users {
+            all.entry(user.host.clone()).or_default().push((own.clone(), user));
+        }
+        all
+    }
+
+    /// Returns the hosts of this node's clients that are shown and sought, in order.
+    fn hosts_of_clients(&self, app: &App, search: &Search) -> Vec<Host> {
+        let [mut hosts, mut idle] = [(); 2].map(|()| foldhash::HashSet::default());
+        glance(app, |glance| {
+            let uses_part = || match glance.source {
+                Some(source) => search.sources.contains(&source),
+                None => (glance.uses_any)(&|used| used.has_name(&search.part) && self.shows(app, used)),
+            };
+            if hosts.contains(glance.host) || !(search.names(glance) || uses_part()) {
+                return;
+            }
+            if (glance.uses_any)(&|used| self.shows(app, used)) {
+                hosts.insert(glance.host.clone());
+            } else if self.visible.has_idle && !(glance.uses_any)(&|_| true) {
+                idle.insert(glance.host.clone());
+            }
+        });
+        idle.retain(|host| !hosts.contains(host));
+        if !idle.is_empty() {
+            // An idle connection belongs to no namespace, so it would put a machine of another one on this page.
+            glance(app, |glance| {
+                let is_elsewhere = || (glance.uses_any)(&|_| true) && !(glance.uses_any)(&|used| self.shows(app, used));
+                if idle.contains(glance.host) && is_elsewhere() {
+                    idle.remove(glance.host);
+                }
+            });
+        }
+        hosts.extend(idle);
+        let mut hosts = Vec::from_iter(hosts);
+        hosts.sort_unstable();
+        hosts
+    }
+
+    /// Returns this node's clients on the `hosts`, which are in order, with what they may show.
+    fn clients_at(&self, app: &App, hosts: &[Host], mut room: impl FnMut(&Host, SocketAddr) -> bool) -> Vec<User> {
+        let is_there = |host: &Host| hosts.binary_search(host).is_ok();
+        // One machine is also found by the address that a connection comes from, because the pages show that too.
+        let mut is_wanted = |host: &Host, source: SocketAddr| {
+            (is_there(host) || self.only == Some(Host::Ip(source.ip()))) && room(host, source)
+        };
+        let mut users: Vec<User> = connections(app).map(|all| all.users(&mut is_wanted)).unwrap_or_default();
+        users.extend(without_connection(app, is_there));
+        let (idle, mut shown): (Vec<_>, Vec<_>) = users.into_iter().partition(|user| user.uses.is_empty());
+        shown.iter_mut().for_each(|user| user.uses.retain(|(used, _)| self.shows(app, used.as_use())));
+        let elsewhere: HashSet<_> = shown.extract_if(.., |user| user.uses.is_empty()).map(|user| user.host).collect();
+        shown.extend(idle.into_iter().filter(|user| self.visible.has_idle && !elsewhere.contains(&user.host)));
+        shown
     }
 
     /// The user may read all services of the namespace, but configurations have rights of their own.
-    fn shows(&self, app: &App, used: &Used) -> bool {
+    fn shows(&self, app: &App, used: Use<'_>) -> bool {
         let may_read = |user: &str, key| {
             let names = |_| Names::of_configuration(key);
             Access::Configuration(Action::Read).check(app.registry.settings(), user, names).is_ok()
         };
         *used.namespace() == *self.visible.namespace
             && match (used, &self.reader) {
-                (Used::Configuration(key), Some(user)) => may_read(user, key),
+                (Use::Configuration(key), Some(user)) => may_read(user, key),
                 _ => true,
             }
     }
 }
 
-/// Returns the subscribers over UDP, and the long polls.
-fn without_connection(app: &App) -> impl Iterator<Item = User> {
-    let mut all = BTreeMap::<_, Vec<_>>::new();
-    app.push.visit_udp_subscribers(|service, key, subscription, is_current| {
-        let host = Host::of_client(key.listed.ip(), subscription.source);
-        let names = (host, subscription.app.to_string(), key.agent.to_string());
-        all.entry(names).or_default().push((Used::Service(service.clone()), is_current));
-    });
-    let polls = app.push.listeners().describe(None, |key, identity, md5| {
-        let names = || (Host::Ip(identity.reader.address), identity.app.to_string(), identity.agent.to_string());
-        let used = || (Used::Configuration(key.clone()), listen::is_current(app, identity, key, md5));
-        identity.is_poll.then(|| (names(), used()))
-    });
-    for (names, used) in polls {
-        all.entry(names).or_default().push(used);
-    }
-    all.into_iter().map(|((host, app, agent), uses)| User { host, app, agent, connection: None, uses })
+/// Adds the hosts of all instances without a connection to `hosts`, which are in order. Returns the number of all, and
+/// those in the range that `rows` chooses for it.
+fn with_all_instances(
+    app: &App,
+    namespace: &str,
+    mut hosts: Vec<Host>,
+    rows: impl FnOnce(usize) -> Range<usize>,
+) -> (usize, Vec<Host>) {
+    let index = app.registry.addresses();
+    hosts.retain(|host| !index.has_host(namespace, host));
+    let total = hosts.len() + index.host_count(namespace);
+    let rows = rows(total);
+    hosts.extend(index.hosts(namespace, &Part::default()).take(rows.end));
+    drop(index);
+    hosts.sort();
+    (total, hosts.get(rows).unwrap_or_default().to_vec())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_client_is_at_its_reported_address_unless_that_says_nothing() {
-        for (reported, source, expected) in [
-            ("10.0.0.9", "127.0.0.1", "10.0.0.9"),
-            ("10.0.0.9", "::ffff:192.0.2.1", "10.0.0.9"),
-            ("127.0.1.1", "::ffff:10.0.0.9", "10.0.0.9"),
-            ("0.0.0.0", "127.0.0.1", "127.0.0.1"),
-            ("127.0.0.5", "127.0.0.1", "127.0.0.5"),
-        ] {
-            assert_eq!(Host::of_client(reported.parse().unwrap(), source.parse().unwrap()), Host::parse(expected));
+/// Returns the hosts of the instances without a connection that have `part` in their address, service or application.
+fn hosts_of_instances(app: &App, namespace: &str, part: &Part) -> Vec<Host> {
+    let Some(services) = app.registry.namespace(namespace) else { return Vec::new() };
+    let index = app.registry.addresses();
+    let (mut hosts, of_apps): (Vec<_>, _) =
+        (index.hosts(namespace, part).collect(), index.services_of_apps(namespace, part));
+    drop(index);
+    let mut add = |service: &Service, has_part: &dyn Fn(&str) -> bool| {
+        for slot in service.slots() {
+            if slot
+                .with(|known| known.connected_client().is_none() && has_part(known.app.as_deref().unwrap_or_default()))
+            {
+                hosts.push(Host::parse(slot.ip()));
+            }
         }
+    };
+    for service in services.page("", 0..usize::MAX, |name, _| Use::service_has_name(name, part)) {
+        add(&service, &|_| true);
+    }
+    for service in of_apps.iter().filter_map(|name| services.service(name)) {
+        add(&service, &|app| is_app_name(app) && part.is_in(app));
+    }
+    hosts
+}
+
+fn user_of(host: &Host, (service, slot): &Placed) -> User {
+    User {
+        host: host.clone(),
+        app: slot.with(|known| known.app.as_deref().unwrap_or_default().to_owned()),
+        agent: String::new(),
+        connection: None,
+        uses: vec![(Used::Instance(slot.key(service.key())), true)],
     }
 }

@@ -60,7 +60,7 @@ pub(crate) struct Report {
     pub(super) subscribers: Vec<Subscriber>,
     pub(super) subscriber_counts: Vec<(Arc<str>, usize)>,
     pub(super) clients: Vec<Connection>,
-    /// This is always 0. A member of 0.7.0 can't read a report without the field.
+    /// The number of connections, if they are [only counted](Wanted::counts_connections).
     #[serde(default)]
     pub(super) client_count: usize,
     pub(super) failed_check: Option<FailedCheck>,
@@ -85,29 +85,29 @@ pub(crate) struct Report {
 }
 
 impl Question {
-    /// Makes the report of this node. This looks at every client or subscription, so it is slow work.
+    /// Makes the report of this node. This may look at every client or subscription, so it is slow work.
     pub(crate) fn answer(&self, app: &App) -> Report {
         let like = |key: &ServiceKey| app.push.subscribers(&key.namespace, key.group(), key.plain_name());
         let mut report = Report::default();
         match self {
-            Self::Subscribers(key) => {
-                report.subscribers = like(key);
-                report.subscribers.retain(|one| one.service == *key.name);
-            }
+            Self::Subscribers(key) => report.subscribers = app.push.subscribers_of(key),
             Self::SubscribersLike(key) => report.subscribers = like(key),
             Self::SubscriberCounts { namespace } => {
                 let counts = app.push.counts().into_iter().filter(|(key, _)| *key.namespace == **namespace);
                 report.subscriber_counts = counts.map(|(key, count)| (key.name, count)).collect();
             }
-            Self::WantedClients(wanted) => report.wanted_clients = wanted.on_this_node(app).into_iter().collect(),
+            Self::WantedClients(wanted) => {
+                report.wanted_clients = wanted.on_this_node(app).into_iter().collect();
+                report.client_count = if wanted.counts_connections { clients::count(app) } else { 0 };
+            }
             Self::Machines(wanted) => report.machines = wanted.on_this_node(app),
             Self::Load => report.load = Some(Load::of(app)),
             Self::Outages(keys) => report.sights = incidents::sights(app, keys),
             Self::Deliveries(tokens) => report.deliveries = app.alarms.notifications.progress(tokens),
-            Self::Listeners(key) => report.listeners = listen::describe(app, Some(key), None),
+            Self::Listeners(key) => report.listeners = listen::describe(app, key),
             Self::ListenersOfAll(keys) => {
                 for key in keys {
-                    let mut present = listen::describe(app, Some(key), None);
+                    let mut present = listen::describe(app, key);
                     report.awaited_listeners.extend(listen::awaited(app, key, &present));
                     report.listeners.append(&mut present);
                 }
@@ -116,7 +116,7 @@ impl Question {
                 report.withdrawals = services.iter().map(|key| spread::Progress::of(app, key, endpoint)).collect();
             }
             Self::Returns(keys, waited_ms) => report.returns = returns::sightings(app, keys, *waited_ms),
-            Self::ListenersAt(address) => report.listeners = listen::describe(app, None, Some(*address)),
+            Self::ListenersAt(address) => report.listeners = listen::describe_at(app, *address),
             Self::Instance(key) if key.ephemeral => report.clients = clients::holding(app, key),
             Self::Instance(key) => report.failed_check = failed_check(app, key),
         }

@@ -4,11 +4,13 @@ use maud::{Markup, html};
 
 use super::{author, breadcrumbs, href_of, refusal, stored, words};
 use crate::api::configurations::search::Found;
+use crate::api::configurations::search::Query;
 use crate::console::Content;
 use crate::console::table::{filters, paginate, search_field, table};
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, element_id, number, time};
 use crate::console::words::fill;
+use crate::model::pattern::Part;
 
 /// The name of this part in the address of the page.
 pub(super) const PART: &str = "contents";
@@ -23,7 +25,10 @@ pub(super) fn draw(view: &View) -> Content {
     let own = words::of(view);
     let params = view.params();
     let sought = params.given("content");
-    let found = match sought.map(|sought| stored::containing_anywhere(view, sought)).transpose() {
+    let found = match sought
+        .map(|sought| stored::anywhere(view, Query { text_part: Part::new(sought), ..Query::default() }))
+        .transpose()
+    {
         Ok(found) => found.unwrap_or_default(),
         Err(error) => return refusal(view, &error),
     };

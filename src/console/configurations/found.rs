@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::{href_of, stored, words};
+use crate::api::configurations::search::Query;
 use crate::console::view::View;
 use crate::console::widgets::{Severity, badge, number};
 use crate::console::words::fill;
@@ -18,8 +19,8 @@ pub(in crate::console) fn draw(view: &View, sought: &str) -> Markup {
     }
     let own = words::of(view);
     let part = Part::new(sought);
-    let mut found = stored::everywhere(view);
-    found.retain(|key| part.is_in(key.data_id()));
+    let query = Query { test: Some(Box::new(move |key, _| part.is_in(key.data_id()))), ..Query::default() };
+    let mut found: Vec<_> = stored::anywhere(view, query).into_iter().flatten().map(|(key, _)| key).collect();
     found.sort_by_key(|key| key.namespace() != view.namespace);
     let here = found.partition_point(|key| key.namespace() == view.namespace);
     html! {

@@ -1,11 +1,13 @@
 //! Draws the page that lists and searches the configurations of a namespace. Its other tabs have modules of their own.
 
+use std::ops::Range;
+
 use maud::{Markup, html};
 
 use super::{author, change_sets, compare, contents, found, href, refusal, stored, transfer, values, words};
 use crate::api;
-use crate::api::configurations::search::Found;
-use crate::console::table::{Sorting, actions_head, filters, paginate, search_field, table};
+use crate::api::configurations::search::{Found, Hits, Query};
+use crate::console::table::{Sorting, actions_head, filters, open_rows, search_field, table};
 use crate::console::view::View;
 use crate::console::widgets::{DATE_AND_TIME, PLUS, Severity, badge, element_id, icon, number, size, time};
 use crate::console::words::fill;
@@ -48,27 +50,19 @@ pub(super) fn tabs(view: &View, open: &str) -> Markup {
 fn list(view: &View) -> Content {
     let (words, own, params) = (view.words, words::of(view), view.params());
     let [data_id, group, app, tags, content] = FILTERS.map(|name| params.optional(name, ""));
-    let all = match stored::containing(view, "") {
-        Ok(all) => all,
+    let total = match stored::hits(view, Query::default()) {
+        Ok(all) => all.len(),
         Err(error) => return refusal(view, &error),
     };
-    let total = all.len();
-    let found = if content.is_empty() { Ok(all) } else { stored::containing(view, content) };
-    let (fault, mut rows) =
-        (found.as_ref().err().map(|error| messages::explain(view, error.message())), found.unwrap_or_default());
-    let [of_id, of_group, of_app] = [data_id, group, app].map(Part::new);
-    let of_tags: Vec<_> = split_tags(tags).map(Part::new).collect();
+    let found = stored::hits(view, query([data_id, group, app, tags], content));
+    let fault = found.as_ref().err().map(|error| messages::explain(view, error.message()));
+    let found = found.unwrap_or(Hits::Some(Vec::new()));
+    let [of_id, of_group] = [data_id, group].map(Part::new);
     let fits = |key: &Key| of_id.is_in(key.data_id()) && of_group.is_in(key.group());
-    rows.retain(|(key, one)| {
-        let [app, tags] = [detail::APP, detail::TAGS].map(|name| one.content.detail(name).unwrap_or_default());
-        // As in Nacos, one of several tags is enough.
-        let has_tag = of_tags.is_empty() || split_tags(tags).any(|tag| of_tags.iter().any(|part| part.is_in(tag)));
-        fits(key) && of_app.is_in(app) && has_tag
-    });
     let is_by_key = [app, tags, content].iter().all(|filter| filter.is_empty());
     let sorting = Sorting::read(view, "name");
-    sort(&mut rows, &sorting);
-    let (shown, footer) = paginate(view, &rows);
+    let (rows, footer) = open_rows(view, found.len());
+    let shown = &sorted(found, &sorting, rows);
     let may_create = stored::may_write_in(view, &view.namespace);
     let fields = html! {
         (search_field(view, "dataId", 22, own.data_id_contains))
@@ -118,17 +112,47 @@ fn split_tags(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|tag| !tag.is_empty())
 }
 
-/// Sorts by the chosen column. Rows with equal values stay in the order of their keys.
-fn sort(rows: &mut [Found], sorting: &Sorting) {
-    match &*sorting.column {
-        "group" => {}
-        "size" => rows.sort_by_key(|(_, one)| one.content.text.size()),
-        "published" => rows.sort_by_key(|(_, one)| one.modified.time_us),
-        _ => rows.sort_by_cached_key(|(key, _)| key.data_id().to_lowercase()),
+/// Returns the query for what the user has typed into the filters.
+fn query(names: [&str; 4], content: &str) -> Query {
+    let [data_id, group, app, tags] = names;
+    let [of_id, of_group, of_app] = [data_id, group, app].map(Part::new);
+    let of_tags: Vec<_> = split_tags(tags).map(Part::new).collect();
+    let test = move |key: &Key, stored: &crate::model::configuration::Content| {
+        let detail = |name| stored.detail(name).unwrap_or_default();
+        // As in Nacos, one of several tags is enough.
+        let has_tag = || split_tags(detail(detail::TAGS)).any(|tag| of_tags.iter().any(|part| part.is_in(tag)));
+        of_id.is_in(key.data_id())
+            && of_group.is_in(key.group())
+            && (of_app.matches_all() || of_app.is_in(detail(detail::APP)))
+            && (of_tags.is_empty() || has_tag())
+    };
+    let mut query = Query { text_part: Part::new(content), ..Query::default() };
+    if names.iter().any(|name| !name.is_empty()) {
+        query.test = Some(Box::new(test));
     }
+    query
+}
+
+/// Returns the `rows` in the order of the chosen column. Rows with equal values stay in the order of their keys.
+fn sorted(found: Hits<'_>, sorting: &Sorting, rows: Range<usize>) -> Vec<Found> {
+    let total = found.len();
+    let rows =
+        if sorting.is_descending { total.saturating_sub(rows.end)..total.saturating_sub(rows.start) } else { rows };
+    let by = |found: Hits<'_>, value: fn(&Configuration) -> u64| {
+        let mut all = found.page(0..usize::MAX);
+        all.sort_by_cached_key(|(_, one)| value(one));
+        Hits::Some(all)
+    };
+    let mut shown = match &*sorting.column {
+        "group" => found.page(rows),
+        "size" => by(found, |one| one.content.text.size() as u64).page(rows),
+        "published" => by(found, |one| one.modified.time_us).page(rows),
+        _ => found.page_by_name(rows),
+    };
     if sorting.is_descending {
-        rows.reverse();
+        shown.reverse();
     }
+    shown
 }
 
 fn rows_table(view: &View, sorting: &Sorting, rows: &[Found]) -> Markup {

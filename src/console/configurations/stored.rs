@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::api::configurations::search::{self, Found, Query};
+use crate::api::configurations::search::{self, Found, Hits, Query};
 use crate::api::configurations::versions::{self, Version};
 use crate::api::configurations::{self, browse, variants};
 use crate::auth::access::Action;
@@ -10,7 +10,6 @@ use crate::console::view::View;
 use crate::error::Result;
 use crate::http::params::Params;
 use crate::model::configuration::{Configuration, Key};
-use crate::model::pattern::Part;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE};
 
 /// The list links to at most this many deleted configurations.
@@ -64,25 +63,24 @@ pub(super) fn key_in(params: &Params<'_>) -> Result<Key> {
     Ok(key)
 }
 
-/// Returns the configurations of the namespace whose text contains `part`, in the order of their keys.
-pub(super) fn containing(view: &View, part: &str) -> Result<Vec<Found>> {
-    let text_part = Part::new(part);
-    search::search(
-        &view.app,
-        view.admitted()?,
-        &Query { tenant: view.namespace.clone(), text_part, ..Query::default() },
-    )
+/// Finds configurations in the namespace of the page.
+pub(super) fn hits(view: &View, query: Query) -> Result<Hits<'_>> {
+    search::hits(&view.app, view.admitted()?, &Query { tenant: view.namespace.clone(), ..query })
 }
 
-/// Like [`containing`], for all namespaces.
-pub(super) fn containing_anywhere(view: &View, part: &str) -> Result<Vec<Found>> {
-    let query = Query { tenant: "*".into(), is_blurred: true, text_part: Part::new(part), ..Query::default() };
-    search::search(&view.app, view.admitted()?, &query)
+/// Returns the configurations of all namespaces that `query` finds, in the order of their keys.
+pub(super) fn anywhere(view: &View, query: Query) -> Result<Vec<Found>> {
+    search::search(&view.app, view.admitted()?, &Query { tenant: "*".into(), is_blurred: true, ..query })
 }
 
-/// Returns the keys that the user may read, in all namespaces. A node that serves no configurations has none.
-pub(in crate::console) fn everywhere(view: &View) -> Vec<Key> {
-    containing_anywhere(view, "").unwrap_or_default().into_iter().map(|(key, _)| key).collect()
+/// Returns up to `limit` keys that the user may read, those of the open namespace first.
+pub(in crate::console) fn first_keys(view: &View, limit: usize) -> Vec<Key> {
+    let mut found = hits(view, Query::default()).map(|hits| hits.page(0..limit)).unwrap_or_default();
+    let everywhere = Query { tenant: "*".into(), is_blurred: true, ..Query::default() };
+    let all = view.admitted().and_then(|admitted| search::hits(&view.app, admitted, &everywhere));
+    let first = all.map(|hits| hits.page(0..limit)).unwrap_or_default();
+    found.extend(first.into_iter().filter(|(key, _)| key.namespace() != view.namespace));
+    found.into_iter().take(limit).map(|(key, _)| key).collect()
 }
 
 /// Returns the configurations of the namespace that were deleted last, among those for which `fits` is true.

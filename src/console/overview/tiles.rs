@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use crate::api;
+use crate::api::services::Counts;
 use crate::console::chart::{Window, small};
 use crate::console::configurations;
 use crate::console::view::View;
@@ -26,13 +26,9 @@ struct Tile<'a> {
 pub(super) fn draw(view: &View, span: Span) -> Markup {
     let (words, console) = (view.words, view.console());
     let (samples, grpc) = (console.history.samples(span), console.history.grpc.samples(span));
-    let summaries = view.summaries();
-    let (instances, history) = if view.sight().has_all() {
-        (api::services::count(&view.app).instances, &samples[..])
-    } else {
-        (summaries.iter().map(|service| service.counts.instances).sum(), &[][..])
-    };
-    let unhealthy: usize = summaries.iter().map(|service| service.unhealthy()).sum();
+    let counts: Counts = view.populated().iter().map(|namespace| namespace.counts()).sum();
+    let history = if view.sight().has_all() { &samples[..] } else { &[] };
+    let unhealthy = counts.unhealthy();
     let grown = |counter: fn(&Sample) -> u64| total(&samples, counter);
     let rate = |name, note, points: Vec<Point>| {
         let value = points.last().map_or_else(|| words.unknown.to_owned(), |now| decimal(now.value));
@@ -49,7 +45,7 @@ pub(super) fn draw(view: &View, span: Span) -> Markup {
         Tile {
             name: words.instances,
             note: if unhealthy > 0 { fill(words.unhealthy_count, &[&number(unhealthy)]) } else { String::new() },
-            value: number(instances),
+            value: number(counts.instances),
             unit: "",
             points: history.iter().map(|one| Point { at_ms: one.at_ms, value: one.instances as f64 }).collect(),
         },

@@ -17,6 +17,7 @@ use crate::console::widgets::{PLUS, Severity, badge, duration, element_id, icon,
 use crate::console::words::{Words, fill};
 use crate::console::{instance, online};
 use crate::error::shortened;
+use crate::model::address::names;
 use crate::model::pattern::Part;
 use crate::model::{HealthChecker, Instance, InstanceKey, Metadata, ServiceKey};
 
@@ -46,14 +47,14 @@ pub(super) fn draw(view: &View, service: &Arc<Service>) -> Markup {
     let mut rows: Vec<&Row> = all
         .iter()
         .filter(|(slot, _)| cluster.is_none_or(|cluster| **slot.cluster() == *cluster))
-        .filter(|(slot, instance)| slot.is_at(filter) || matches(&part, slot, instance))
+        .filter(|(slot, instance)| names(filter, slot.ip(), slot.port()) || matches(&part, slot, instance))
         .collect();
     rows.sort_by_cached_key(|(slot, instance)| {
         let is_fine = !instance.enabled || instance.healthy;
         (is_fine, slot.cluster().clone(), slot.ip().parse::<IpAddr>().ok(), slot.ip().to_owned(), slot.port())
     });
     let (shown, footer) = paginate(view, &rows);
-    let usable = service.count_usable(|_| true);
+    let usable = service.counts().usable;
     let has_cluster_list = service.clusters().len() > MAX_CLUSTER_LINKS;
     let filter_names: &[&str] = if has_cluster_list { &["filter", "cluster"] } else { &["filter"] };
     let filter_field = html! {

@@ -8,7 +8,7 @@ use crate::api::configurations::texts;
 use crate::api::{Admitted, App};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step, missing};
-use crate::http::paging::ListPage;
+use crate::http::paging::{ListPage, indexes};
 use crate::wire::answer;
 use crate::wire::configuration::{Api, Summary};
 
@@ -65,8 +65,9 @@ fn answer(call: &Call<'_>, api: Api) -> Result<Step> {
     })?;
     let query = query(call, !has(call, "search", "accurate"));
     slowly(call, move |app, admitted| {
-        let found = search::search(app, admitted, &query)?;
-        let page = ListPage::of(found.iter(), place);
+        let hits = search::hits(app, admitted, &query)?;
+        let (total, found) = (hits.len(), hits.page(indexes(place)));
+        let page = ListPage::of_items(found.iter().collect(), total, place);
         if page.items().map(|(_, one)| one.content.text.size()).sum::<usize>() > MAX_PAGE_BYTES {
             return Err(Error::Input(format!("a page may have {MAX_PAGE_BYTES} bytes of texts; lower pageSize")));
         }

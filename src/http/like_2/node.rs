@@ -1,14 +1,13 @@
 //! Handles the requests about the node itself in which Nacos 2 differs.
 
 use crate::api::accounts::outsiders;
-use crate::api::clients::{self, Wanted, Which};
 use crate::api::services;
 use crate::auth::Area;
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::console::startup_mode;
 use crate::http::reply::Reply;
-use crate::http::v2::clients::with_clients;
+use crate::http::v2::clients::with_counts;
 use crate::telemetry::host;
 use crate::wire::clients::{Machine, Metrics};
 use crate::wire::like_2::{self as shape, State};
@@ -34,10 +33,10 @@ pub(in crate::http) fn metrics(call: &Call<'_>) -> Result<Step> {
     if call.params.given("onlyStatus").is_none_or(number::strict_bool) {
         return Step::json(json::to_vec(&Metrics { status, counts: None, machine: None }));
     }
-    with_clients(call, Wanted { namespace: None, which: Which::All }, move |all| {
+    with_counts(call, move |counts| {
         let host = host::read();
         let machine = Machine { cpu: host.cpu.unwrap_or_default(), load: host.load, mem: host.memory };
-        let metrics = Metrics { status, counts: Some(clients::count(&app, &all)), machine: Some(machine) };
+        let metrics = Metrics { status, counts: Some(counts), machine: Some(machine) };
         Reply::json(shape::metrics(&metrics, services::count_owned(&app).instances))
     })
 }

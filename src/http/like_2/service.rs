@@ -92,7 +92,7 @@ pub(in crate::http) fn catalog_services(call: &Call<'_>) -> Result<Step> {
     let (page_no, page_size) = (argument::integer(call, "pageNo")?, argument::integer(call, "pageSize")?);
     let mut services = catalog::matching(call)?;
     if argument::boolean(call, "hasIpCount")? == Some(true) && !with_instances {
-        services = services.filter(|service| !service.is_empty());
+        services = services.populated();
     }
     let count = services.len();
     // As in Nacos, a page that is larger than the list has all services, whatever its number is.

@@ -5,6 +5,7 @@
 //! expression can keep busy for hours. The price is that look-around and back references are not supported here. As in
 //! Java, classes such as `\w` only match ASCII characters.
 
+use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::error::{Error, Result};
@@ -15,10 +16,12 @@ const MAX_COMPILED_BYTES: usize = 256 << 10;
 /// A regular expression that selects services. It is compared with the full name of a service, followed by `:[]`, for
 /// example with `DEFAULT_GROUP@@orders:[]`. In Nacos, `[]` is a list of owners that is always empty. nacre appends it
 /// too, so that the same services match.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(in crate::http) struct Pattern {
     /// The compiled expression. `None` if every service matches.
     whole: Option<Regex>,
+    /// A text that each match has. Looking for it rules most names out several times as fast.
+    literal: Option<Finder<'static>>,
 }
 
 impl Pattern {
@@ -26,8 +29,8 @@ impl Pattern {
     /// for `expression`. An empty expression selects every service.
     pub(in crate::http) fn containing(expression: &str) -> Result<Self> {
         match expression {
-            "" => Ok(Self { whole: None }),
-            other => Self::of(&format!(".*{other}.*")),
+            "" => Ok(Self::default()),
+            other => Self::of(&format!(".*{other}.*"), &[other]),
         }
     }
 
@@ -36,18 +39,23 @@ impl Pattern {
     pub(in crate::http) fn of_parts(group: &str, name: &str) -> Result<Self> {
         let or_any = |text| if str::trim(text).is_empty() { ".*" } else { text };
         match group.trim().is_empty() && name.trim().is_empty() {
-            true => Ok(Self { whole: None }),
-            false => Self::of(&format!(".*{}.*@@.*{}.*", or_any(group), or_any(name))),
+            true => Ok(Self::default()),
+            false => Self::of(&format!(".*{}.*@@.*{}.*", or_any(group), or_any(name)), &[group, name]),
         }
     }
 
-    fn of(expression: &str) -> Result<Self> {
+    /// Compiles an expression that a client's `parts` were put into.
+    fn of(expression: &str, parts: &[&str]) -> Result<Self> {
         let build = |text: &str| RegexBuilder::new(text).unicode(false).size_limit(MAX_COMPILED_BYTES).build();
         // First compile the expression as it was sent. The next step encloses it in brackets, which would make an
         // invalid expression such as `a)(b` valid.
         let built = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
         let whole = built.map_err(|fault| Error::Input(format!("not a supported regular expression: {fault}")))?;
-        Ok(Self { whole: Some(whole) })
+        // Any other character could make its neighbours optional, or those of another part.
+        let is_plain = |part: &&str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        let plain = if parts.iter().all(is_plain) { parts } else { &[] };
+        let longest = plain.iter().flat_map(|part| part.split('.')).max_by_key(|text| text.len());
+        Ok(Self { whole: Some(whole), literal: longest.map(|text| Finder::new(text).into_owned()) })
     }
 
     /// Whether every service matches.
@@ -58,7 +66,8 @@ impl Pattern {
     /// Whether the pattern selects the service with the full name `grouped`, such as `DEFAULT_GROUP@@orders`. Like
     /// Nacos, this first appends `:[]` to the name.
     pub(in crate::http) fn matches(&self, grouped: &str) -> bool {
-        self.whole.as_ref().is_none_or(|whole| whole.is_match(&[grouped.as_bytes(), b":[]"].concat()))
+        self.literal.as_ref().is_none_or(|text| text.find(grouped.as_bytes()).is_some())
+            && self.whole.as_ref().is_none_or(|whole| whole.is_match(&[grouped.as_bytes(), b":[]"].concat()))
     }
 }
 

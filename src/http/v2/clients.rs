@@ -6,13 +6,14 @@
 use hyper::header::{HeaderName, HeaderValue};
 
 use super::handle;
-use crate::api::clients::{Clients, Wanted, Which};
+use crate::api::clients::{Clients, Wanted, Which, count};
 use crate::api::survey::{self, Question, Survey};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::reply::{Failure, Reply};
 use crate::model::address::is_same;
 use crate::model::client::{Client, ClientId};
+use crate::wire::clients::Counts;
 use crate::wire::v2::Api;
 use crate::wire::{clients as shape, json};
 
@@ -98,12 +99,12 @@ impl AddressFilter {
 
 /// Restricts `which` to the namespace for which the rights of the caller were checked.
 fn visible(call: &Call<'_>, which: Which) -> Wanted {
-    Wanted { namespace: call.params.given("namespaceId").map(Into::into), which }
+    Wanted::new(call.params.given("namespaceId").map(Into::into), which)
 }
 
 fn of_service(call: &Call<'_>) -> Result<Wanted> {
     let service = call.service()?.key();
-    Ok(Wanted { namespace: Some(service.namespace), which: Which::OfService(service.name) })
+    Ok(Wanted::new(Some(service.namespace), Which::OfService(service.name)))
 }
 
 /// Answers with a list. Each item is printed at once, because a million of them would need much memory.
@@ -124,13 +125,22 @@ fn with_one(call: &Call<'_>, answer: fn(Api, &ClientId, &Client) -> Reply) -> Re
 }
 
 /// Finds the `wanted` clients in the whole cluster, and answers about them.
-pub(in crate::http) fn with_clients(
+fn with_clients(
     call: &Call<'_>,
     wanted: Wanted,
     answer: impl FnOnce(Clients) -> Reply + Send + 'static,
 ) -> Result<Step> {
     let app = call.app.clone();
     with_survey(call, Question::WantedClients(wanted.clone()), true, move |survey| answer(wanted.find(&app, survey)))
+}
+
+/// Counts the clients of the whole cluster, and answers with their numbers.
+pub(in crate::http) fn with_counts(
+    call: &Call<'_>,
+    answer: impl FnOnce(Counts) -> Reply + Send + 'static,
+) -> Result<Step> {
+    let app = call.app.clone();
+    with_survey(call, Question::WantedClients(Wanted::for_counting()), true, move |survey| answer(count(&app, survey)))
 }
 
 /// Puts `question` to this node, and also to its peers if `asks_peers`. `answer` runs on a thread for slow work.

@@ -1,9 +1,8 @@
 //! Handles requests for the switches and the metrics, below `/v2/ns/operator` and `/v3/admin/ns/ops`.
 
-use super::clients::{api_of, with_clients};
+use super::clients::{api_of, with_counts};
 use super::instance::flag;
 use super::{answer, confirm};
-use crate::api::clients::{self, Wanted, Which};
 use crate::error::Result;
 use crate::http::call::{Call, Step};
 use crate::http::ns::operator;
@@ -27,13 +26,14 @@ pub(in crate::http) fn change_switch(call: &Call<'_>) -> Result<Step> {
 /// Handles `GET metrics`: answers with the status of this node. With `onlyStatus=false` it adds the numbers of
 /// services, instances and clients.
 pub(in crate::http) fn metrics(call: &Call<'_>) -> Result<Step> {
-    let (status, api, app) = (call.app.status(call.switches).name(), api_of(call), call.app.clone());
+    let status = call.app.status(call.switches).name();
+    let api = api_of(call);
     if flag(call, "onlyStatus")?.unwrap_or(true) {
         return answer(&json::to_vec(&Metrics { status, counts: None, machine: None }));
     }
-    with_clients(call, Wanted { namespace: None, which: Which::All }, move |all| {
+    with_counts(call, move |counts| {
         let load = (api == Api::V2).then(host::read);
         let machine = load.map(|host| Machine { cpu: host.cpu.unwrap_or_default(), load: host.load, mem: host.memory });
-        Reply::success(&json::to_vec(&Metrics { status, counts: Some(clients::count(&app, &all)), machine }))
+        Reply::success(&json::to_vec(&Metrics { status, counts: Some(counts), machine }))
     })
 }

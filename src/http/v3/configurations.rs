@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::cs::search::slowly;
 use crate::http::cs::{self, history, listener, transfer};
-use crate::http::paging::ListPage;
+use crate::http::paging::{ListPage, indexes};
 use crate::http::reply::{Failure, Reply};
 use crate::http::v2::{self, configuration::with_key};
 use crate::model::configuration::Key;
@@ -76,8 +76,9 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
     let names = ["namespaceId", GROUP, "configDetail", "configTags", "type"];
     let (query, place) = (cs::search::query_named(call, names, is_blurred), place(call)?);
     slowly(call, move |app, admitted| {
-        let found = search::search(app, admitted, &query)?;
-        private(&ListPage::of(found.iter(), place).try_map(|(key, one)| Ok(admin::Basic::of(key, one)))?)
+        let hits = search::hits(app, admitted, &query)?;
+        let (total, found) = (hits.len(), hits.page(indexes(place)));
+        private(&ListPage::of_items(found.iter().map(|(key, one)| admin::Basic::of(key, one)).collect(), total, place))
     })
 }
 

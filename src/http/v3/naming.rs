@@ -45,7 +45,7 @@ pub(in crate::http) fn of_known_service(call: &Call<'_>, handler: Handler) -> Re
 pub(in crate::http) fn services(call: &Call<'_>) -> Result<Step> {
     let (place, mut selected) = (place(call)?, catalog::matching(call)?);
     if flag(call, "ignoreEmptyService")? == Some(true) {
-        selected = selected.filter(|service| !service.is_empty());
+        selected = selected.populated();
     }
     let (count, page) = (selected.len(), selected.page(indexes(place)));
     if flag(call, "withInstances")? != Some(true) {

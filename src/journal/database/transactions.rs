@@ -162,7 +162,7 @@ impl Database {
         self.close_log();
         self.cache.is_open = false;
         if self.cache.subjects.len().max(self.cache.services.len()) > MAX_CACHED {
-            self.cache = Cache::default();
+            self.cache = Cache { names: std::mem::take(&mut self.cache.names), ..Cache::default() };
         }
         self.backlog = Backlog::after(self.marks);
         // A file that stays does no harm, because it follows an earlier state.

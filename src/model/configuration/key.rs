@@ -1,6 +1,7 @@
 //! Names a configuration, by the rules of Nacos 1.4 (`spec/config-service.md` 1).
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use md5::{Digest, Md5};
@@ -55,6 +56,13 @@ impl Key {
     /// Returns a value that sorts before all keys of `namespace`, and after those of earlier namespaces.
     pub(crate) fn start_of(namespace: &str) -> Self {
         Self([namespace, "/"].concat().into())
+    }
+
+    /// Returns the bounds of the keys of `namespace` whose group begins with `group`, or those of all keys.
+    pub(crate) fn range(namespace: Option<&str>, group: &str) -> Range<Self> {
+        let start = namespace.map(|namespace| [namespace, "/", group].concat()).unwrap_or_default();
+        // No name contains the greatest of all characters.
+        Self(start.as_str().into())..Self([&start, "\u{10ffff}"].concat().into())
     }
 
     /// Whether [`new`](Self::new) could have made this key.

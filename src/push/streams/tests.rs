@@ -25,7 +25,7 @@ fn outbox(number: u64) -> Arc<Outbox> {
 fn taken(outbox: &Outbox) -> Vec<String> {
     let mut cx = Context::from_waker(Waker::noop());
     let next = || match outbox.poll_next(&mut cx) {
-        Poll::Ready(topic) => Some(topic.service.name.to_string()),
+        Poll::Ready((topic, _)) => Some(topic.service.name.to_string()),
         Poll::Pending => None,
     };
     std::iter::from_fn(next).collect()
@@ -166,4 +166,35 @@ fn a_list_is_delivered_when_its_latest_push_is_acknowledged() {
     push(4, 1_100 + ANSWER_MS);
     client.acknowledged(4);
     assert!(is_delivered());
+}
+
+#[test]
+fn held_subscribers_share_one_list_and_miss_no_later_change() {
+    let (world, clients) = (World::default(), [1, 2, 3].map(outbox));
+    let (streams, held) = (&world.streams, Arc::new(topic("g@@a")));
+    let lists = |outbox: &Outbox| {
+        let mut cx = Context::from_waker(Waker::noop());
+        let next = || if let Poll::Ready((_, list)) = outbox.poll_next(&mut cx) { Some(list) } else { None };
+        std::iter::from_fn(next).map(|list| list.map(|list| list.printed().as_ptr())).collect::<Vec<_>>()
+    };
+    clients.iter().for_each(|client| assert!(streams.subscribe(client, topic("g@@a"), 0)));
+    for client in &clients {
+        assert_eq!(world.offers(client, 500), ["g@@a"]);
+        streams.hold(client, &held);
+    }
+    world.change("g@@a", 1.0);
+    assert_eq!(world.offers(&clients[0], 1_000), [""; 0], "the round will have this change");
+    assert!(streams.is_held(&held) && !streams.is_idle() && !streams.has_delivered(&held.service));
+    streams.unsubscribe(&clients[2], &held);
+
+    let round = streams.begin_rounds(1_000).pop().unwrap();
+    world.change("g@@a", 2.0);
+    assert_eq!(world.offers(&clients[0], 1_500), [""; 0], "no list passes that of the round");
+    let list = DatedList::new("[]".into());
+    round.hand_out(Some(&list));
+    let expected = vec![Some(list.printed().as_ptr()), None];
+    assert_eq!(clients.each_ref().map(|client| lists(client)), [expected.clone(), expected, Vec::new()]);
+
+    streams.hold(&clients[0], &held);
+    assert_eq!([2_999, 3_000].map(|now_ms| streams.begin_rounds(now_ms).len()), [0, 1]);
 }

@@ -4,8 +4,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
+use crate::model::configuration::Signature;
 use crate::model::fact::Version;
 use crate::model::fixtures::{connected_to, instance_row, instances_in, key, service, tombstone, with_metadata};
+use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceKey};
 use crate::model::parts::Parts;
 use crate::model::{BEAT_TIMEOUT_KEY, ClusterKey, InstanceKey};
 
@@ -31,7 +33,16 @@ fn row() -> impl Strategy<Value = Row> {
                 let parts = Parts::of(&connected_to(1)).unwrap();
                 Parts { further: vec![parts.first.clone()], ..parts }.into_instance()
             }
-            9..30 => connected_to(kind.into()),
+            9..12 => {
+                let by = Signature { time_us: 1, user: None, address: [127, 0, 0, 1].into() };
+                let maintenance =
+                    ephemeral.then(|| Arc::new(Maintenance { by, reason: String::new(), ports: [].into() }));
+                return Row::Maintenance(
+                    MaintenanceKey { service: key.service, endpoint: Endpoint::new(host, None) },
+                    maintenance,
+                );
+            }
+            12..30 => connected_to(kind.into()),
             _ => with_metadata(&[(BEAT_TIMEOUT_KEY, &format!("{kind}000"))]),
         };
         instance_row(key, instance)
@@ -46,11 +57,12 @@ fn state(registry: &Registry) -> Vec<String> {
     });
     let counts = [registry.instance_count(), registry.service_count(), registry.row_count()];
     let mut state = vec![format!("{:?}", (instances_in(registry.rows()), counts, spellings))];
+    state.extend(registry.namespaces().iter().map(|one| format!("{:?}", (one.counts(), one.populated()))));
     for service in registry.services() {
         let clusters = Vec::from_iter(service.clusters().into_iter().map(|cluster| (cluster.name, cluster.instances)));
         let slots = Vec::from_iter(service.view().slots.iter().map(|slot| (slot.digest(), slot.lateness_ms())));
         let numbers = [true, false].map(|ephemeral| service.free_number(ephemeral, 0));
-        let sums = (service.digest(), service.ephemeral_count(), service.is_stored());
+        let sums = (service.digest(), service.counts(), service.is_stored());
         state.push(format!("{:?}", (service.key(), clusters, slots, numbers, sums)));
     }
     state

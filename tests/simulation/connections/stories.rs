@@ -1,6 +1,7 @@
 //! Plays named stories about three members and a shared address. The oracle judges each step of them too.
 
 use fastrand::Rng;
+use nacre::internals::registry::Registry;
 
 use super::breach::Breach;
 use super::history::Tenure;
@@ -190,9 +191,10 @@ fn a_restarted_member_hears_of_idle_clients() {
     story.pass(30);
     story.world.crash(2, story.world.now_ms + 2_000);
     story.world.advance(2_250, |_| {});
-    assert_eq!(story.world.nodes[2].registry.unheard_count(), 1);
+    let unheard = |registry: &Registry| registry.services().iter().map(|one| registry.unheard_in(one)).sum::<usize>();
+    assert_eq!(unheard(&story.world.nodes[2].registry), 1);
     story.pass(10);
-    assert_eq!(story.world.nodes[2].registry.unheard_count(), 0);
+    assert_eq!(unheard(&story.world.nodes[2].registry), 0);
     story.pass(30);
     assert_eq!(story.world.violation.map(|one| one.text), None);
 }

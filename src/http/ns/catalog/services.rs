@@ -4,6 +4,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::api::instances::lists;
 use crate::api::selection::Selection;
 use crate::api::services::{Protection, Service, select};
 use crate::error::Result;
@@ -25,16 +26,23 @@ pub(crate) fn services(call: &Call<'_>) -> Result<Step> {
         return Step::json(in_full(&page, false)?);
     }
     if instances_only {
-        services = services.filter(|service| !service.is_empty());
+        services = services.populated();
     }
-    if let Some(address) = call.params.given("instance") {
-        services = services.filter(|service| service.any(|slot| slot.is_at(address)));
-    }
-    let count = services.len();
-    let page = services.page(cut(i64::from(page_no) - 1, page_size.into(), count));
-    // If the page is empty, Nacos answers 0 instead of the number of all services.
-    let shown_count = if page.is_empty() { 0 } else { count };
-    Step::json(in_numbers(&page, shown_count))
+    let answer = move |services: Selection| {
+        let count = services.len();
+        let page = services.page(cut(i64::from(page_no) - 1, page_size.into(), count));
+        // If the page is empty, Nacos answers 0 instead of the number of all services.
+        let shown_count = if page.is_empty() { 0 } else { count };
+        Step::json(in_numbers(&page, shown_count))
+    };
+    let Some(address) = call.params.given("instance").map(str::to_owned) else { return answer(services) };
+    let (app, namespace) = (call.app.clone(), call.namespace().to_owned());
+    Ok(Step::Blocking(Box::new(move || {
+        let mut there: Vec<_> = lists::at(&app, &address).into_iter().map(|(service, _)| service).collect();
+        there.dedup_by(|a, b| Arc::ptr_eq(a, b));
+        there.retain(|service| *service.key().namespace == *namespace && services.contains(service));
+        answer(Selection::Filtered(there))
+    })))
 }
 
 /// Selects the services of a namespace that match the parameters `groupNameParam` and `serviceNameParam`.
@@ -42,7 +50,7 @@ pub(in crate::http) fn matching(call: &Call<'_>) -> Result<Selection> {
     let filter = |name| call.params.raw(name).unwrap_or_default();
     let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
     let services = select(call.app, call.admitted()?, call.namespace(), None);
-    Ok(if pattern.matches_all() { services } else { services.filter(|service| pattern.matches(&service.key().name)) })
+    Ok(if pattern.matches_all() { services } else { services.filter_names(|name| pattern.matches(name)) })
 }
 
 /// Reads a boolean parameter. A missing parameter counts as `false`, but an empty one is an error.
@@ -75,7 +83,7 @@ pub(in crate::http) fn summary(service: &Service) -> ServiceSummary<'_> {
     ServiceSummary {
         name: service.key().plain_name(),
         group_name: service.key().group(),
-        clusters: counts.clusters,
+        clusters: service.cluster_count(),
         instances: counts.instances,
         healthy: counts.healthy,
         protected: service.protection(Protection::Nacos1).is_some(),
