@@ -41,6 +41,7 @@ pub(crate) mod life;
 mod listing;
 mod lists;
 mod loader;
+mod lowered;
 mod machines;
 mod maintenances;
 mod names;

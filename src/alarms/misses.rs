@@ -39,6 +39,7 @@ use crate::telemetry::targets;
 pub(crate) use inbox::Asker;
 use inbox::{Asked, Forms, Inbox, MAX_ASKED};
 use search::Search;
+pub(crate) use search::near_names;
 
 /// A request is judged after this time, when its client has made the others that belong to it.
 const DELAY: Duration = Duration::from_secs(1);
@@ -115,11 +116,6 @@ pub(super) fn explain_outages(node: &impl Node, entries: &mut [Entry]) {
         };
         entry.hints.near = found.cloned().map(Box::new);
     }
-}
-
-/// Returns what exists near a name, the nearest first. This looks at all names.
-pub(crate) fn near_names(registry: &Registry, asked: &Subject) -> Vec<Subject> {
-    Search::new(registry, [asked].into_iter()).near(asked).into_iter().cloned().collect()
 }
 
 /// Whether the name of a miss is still missing, and the near one still exists.

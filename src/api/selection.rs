@@ -7,6 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::model::pattern::Part;
 use crate::registry::{Namespace, Registry, Service};
 
 /// The services that a request selects, sorted by group and name.
@@ -37,11 +38,13 @@ impl Selection {
         Self::Filtered(services)
     }
 
-    /// Like [`filter`](Self::filter), for a test of the name `group@@name`. It only touches the services that pass.
-    pub(crate) fn filter_names(self, keep: impl Fn(&str) -> bool) -> Self {
-        let Self::Prefix(namespace, prefix) = &self else { return self.filter(|service| keep(&service.key().name)) };
-        let names = namespace.names(prefix).into_iter().filter(|name| keep(name));
-        Self::Filtered(names.filter_map(|name| namespace.service(&name)).collect())
+    /// Keeps only the services whose names, in the form `group@@name`, have `part`.
+    pub(crate) fn containing(self, part: &Part) -> Self {
+        match self {
+            all if part.matches_all() => all,
+            Self::Prefix(namespace, prefix) if prefix.is_empty() => Self::Filtered(namespace.containing(part)),
+            other => other.filter(|service| part.is_in(&service.key().name)),
+        }
     }
 
     /// Keeps only the services that have an instance.

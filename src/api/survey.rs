@@ -92,6 +92,17 @@ impl Survey {
         self.subscriber_counts.get(&key.name).copied().unwrap_or_default().saturating_add(app.push.count_of(key))
     }
 
+    /// Returns the same for all services of that `namespace`, by their grouped names.
+    pub(crate) fn subscriber_counts(&self, app: &App, namespace: &str) -> foldhash::HashMap<Arc<str>, usize> {
+        let own = app.push.counts().into_iter().filter(|(key, _)| *key.namespace == *namespace);
+        let mut counts = foldhash::HashMap::from_iter(self.subscriber_counts.clone());
+        for (key, count) in own {
+            let sum = counts.entry(key.name).or_default();
+            *sum = sum.saturating_add(count);
+        }
+        counts
+    }
+
     fn add(&mut self, member: &Arc<str>, report: Report) {
         self.subscribers.extend(report.subscribers.into_iter().map(|one| (member.clone(), one)));
         for (service, count) in report.subscriber_counts {

@@ -25,6 +25,8 @@ use crate::auth::Area;
 use crate::auth::access::{Access, Action, Names, READ};
 use crate::error::{Error, Result, one_line};
 use crate::model::GROUP_SEPARATOR;
+use crate::model::configuration::Key;
+use crate::model::pattern::Part;
 use crate::model::watch::{Kind, Name, Pattern};
 use crate::net::connections::network_of;
 use crate::net::work_queue::{WorkQueue, spare_threads};
@@ -315,7 +317,10 @@ fn candidates(app: &App, pattern: &Pattern) -> impl Iterator<Item = Name> {
             services =
                 namespace.map(|namespace| namespace.page(&prefix, 0..usize::MAX, |_, _| true)).unwrap_or_default();
         }
-        (Kind::Configurations, _) => configurations = app.registry.configurations().list(Some(&pattern.namespace)),
+        (Kind::Configurations, [group, name]) => {
+            let keys = Key::range(Some(&pattern.namespace), if group.is_at_start { &group.literal } else { "" });
+            configurations = app.registry.configurations().containing(keys, &Part::new(&name.literal), |_, _| true);
+        }
     }
     let services = services.into_iter().filter(|service| !service.is_empty());
     let configurations = configurations.into_iter().map(|(key, _)| Name::Configuration(key));

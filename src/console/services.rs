@@ -50,7 +50,7 @@ impl Named {
         let select = |admitted| api::services::select(&view.app, admitted, &view.namespace, None);
         let mut present = view.admitted().map_or(Selection::Filtered(Vec::new()), select);
         if !of_name.matches_all() || !of_group.matches_all() {
-            present = present.filter_names(fits);
+            present = present.containing(&of_name).containing(&of_group).filter(|service| fits(&service.key().name));
         }
         let (incidents, mut urgent) = (incidents::current(view), Vec::new());
         let (mut all_absent, mut absent) = (0, 0);
@@ -171,7 +171,10 @@ fn sort(view: &View, lines: &mut [Line], sorting: &Sorting) {
         "name" => by(lines, |service| service.key().plain_name().to_lowercase()),
         "group" => by(lines, |service| service.key().group().to_lowercase()),
         "clusters" => by(lines, Service::cluster_count),
-        "subscribers" => by(lines, |service| subscribers(view, service)),
+        "subscribers" => {
+            let counts = view.survey.subscriber_counts(&view.app, &view.namespace);
+            by(lines, |service| counts.get(&service.key().name));
+        }
         // The column shows how long ago the last change was, so the latest change is the smallest value.
         "changed" => by(lines, |service| u64::MAX - service.changed_ms()),
         _ => {}
@@ -260,8 +263,8 @@ fn new_service(view: &View) -> Markup {
 fn nothing_found(view: &View, is_empty: bool, sought: &str) -> Markup {
     let (words, part) = (view.words, Part::new(sought));
     let has_it = |namespace: &Namespace| {
-        let found = namespace.page("", 0..usize::MAX, |name, _| part.is_in(plain_name(name)));
-        found.iter().any(|service| view.may_for(READ, service.key()))
+        let found = namespace.containing(&part);
+        found.iter().any(|service| part.is_in(service.key().plain_name()) && view.may_for(READ, service.key()))
     };
     let mut others = view.populated();
     others.retain(|namespace| !sought.is_empty() && **namespace.name() != *view.namespace && has_it(namespace));

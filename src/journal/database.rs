@@ -41,6 +41,9 @@ const MOVED_ENTRIES: i64 = 50_000;
 /// The numbers of rows that one statement can insert. The largest that fits is used, because starting a statement costs
 /// nearly as much as a row.
 const ROWS_PER_INSERT: [usize; 3] = [16, 4, 1];
+/// SQLite keeps this many pages of 4 KiB in memory, and up to this many changed ones until a commit.
+const CACHE_PAGES: i64 = 120;
+const SPILL_PAGES: i64 = 2_500;
 
 /// A `subject` is one combination of everything that a page can filter by, so one index serves all filters.
 const TABLES: &str = "
@@ -211,11 +214,11 @@ impl Database {
         if is_new {
             connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;
         }
-        connection.execute_batch(
+        connection.execute_batch(&format!(
             "PRAGMA journal_mode = PERSIST; PRAGMA locking_mode = NORMAL; PRAGMA synchronous = NORMAL;
-             PRAGMA cache_size = -512; PRAGMA cache_spill = 2500; PRAGMA journal_size_limit = 200000;
+             PRAGMA cache_size = {CACHE_PAGES}; PRAGMA cache_spill = {SPILL_PAGES}; PRAGMA journal_size_limit = 200000;
              PRAGMA temp_store = MEMORY;",
-        )?;
+        ))?;
         // Only a kill leaves this file, and it does no harm if it stays.
         dir.inspect(|dir| _ = DataDir::at(dir).remove(JOURNAL_SHM));
         if is_new {

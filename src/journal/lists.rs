@@ -121,8 +121,18 @@ const STATE: &str = "SELECT at_ms, cluster, ip, port, is_ephemeral, look FROM st
 
 /// Reads the instance of a row. A checkpoint has none.
 pub(super) fn place(row: &Row<'_>) -> Result<Option<Place>> {
-    let Some(ip) = row.get(2)? else { return Ok(None) };
-    Ok(Some(Place { cluster: row.get(1)?, ip, port: row.get(3)?, ephemeral: row.get(4)? }))
+    let mut place = Place::default();
+    Ok(if read_place(row, &mut place)? { Some(place) } else { None })
+}
+
+/// Overwrites `place` with the instance of a row, and returns whether it has one.
+fn read_place(row: &Row<'_>, place: &mut Place) -> Result<bool> {
+    let Some(ip) = row.get_ref(2)?.as_str_or_null()? else { return Ok(false) };
+    ip.clone_into(&mut place.ip);
+    row.get_ref(1)?.as_str()?.clone_into(&mut place.cluster);
+    place.port = row.get(3)?;
+    place.ephemeral = row.get(4)?;
+    Ok(true)
 }
 
 fn stored_look(row: &Row<'_>) -> Result<Option<LookJson>> {
@@ -159,12 +169,14 @@ impl Database {
         let sql = format!("{STATE} WHERE service = ? AND at_ms <= ? ORDER BY at_ms DESC, number DESC");
         let mut statement = self.connection()?.prepare_cached(&sql)?;
         let (mut rows, mut latest, mut count) = (statement.query([service, at_ms])?, BTreeMap::new(), 0);
+        // Most rows repeat an instance that is known by then, so they are read into the same memory.
+        let mut place = Place::default();
         while let Some(row) = rows.next()?
-            && let Some(place) = place(row)?
+            && read_place(row, &mut place)?
         {
             count += 1;
-            if let std::collections::btree_map::Entry::Vacant(unseen) = latest.entry(place) {
-                unseen.insert(stored_look(row)?);
+            if !latest.contains_key(&place) {
+                latest.insert(place.clone(), stored_look(row)?);
             }
         }
         Ok((latest.into_iter().filter_map(|(place, look)| Some((place, look?))).collect(), count))

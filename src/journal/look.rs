@@ -15,7 +15,7 @@ use crate::registry::Slot;
 const USUAL_BYTES: usize = 128;
 
 /// Identifies an instance within its service.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Place {
     #[serde(rename = "clusterName")]
     pub(crate) cluster: String,

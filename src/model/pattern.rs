@@ -68,6 +68,11 @@ impl Part {
         self.is_in_lower(lower)
     }
 
+    /// Returns the first place in a text in lower case at which a match could begin.
+    pub(crate) fn first_in_lower(&self, text: &str) -> Option<usize> {
+        self.pieces.first().map_or(Some(0), |piece| piece.find(text.as_bytes()))
+    }
+
     /// Like [`is_in`](Self::is_in), for a text that is in lower case already.
     pub(crate) fn is_in_lower(&self, text: impl AsRef<[u8]>) -> bool {
         self.pieces

@@ -13,7 +13,7 @@ mod values;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
@@ -40,7 +40,7 @@ pub(crate) struct Configurations(RwLock<Tables>, Mutex<Option<Arc<dyn Filler>>>)
 #[derive(Default)]
 struct Tables {
     entries: BTreeMap<Key, Entry>,
-    by_name: OnceLock<listing::ByName>,
+    indexes: listing::Indexes,
     texts: Texts,
     /// The history of all keys, the oldest entry first. It repeats what `entries` has, so that pruning needs no search.
     by_age: BTreeSet<(u64, Key)>,
@@ -422,7 +422,7 @@ impl Tables {
         let gone = usize::from(old.is_some());
         let come = usize::from(new.is_some());
         if come != gone {
-            self.note_name(&key, come > gone);
+            self.indexes.note(&key, come > gone);
         }
         match self.counts.remove_entry(key.namespace()).unwrap_or_else(|| (key.namespace().into(), 0)) {
             (_, count) if count + come == gone => {}

@@ -15,7 +15,9 @@ use hashbrown::{HashMap, HashTable};
 use parking_lot::RwLock;
 
 use super::census::{Census, Counts};
+use super::lowered::Lowered;
 use super::{Service, fitting_capacity};
+use crate::model::pattern::Part;
 use crate::model::{GROUP_SEPARATOR, ServiceKey, group_end};
 
 /// A namespace with at least one service. The registry removes a namespace together with its last service.
@@ -30,6 +32,7 @@ struct Services {
     by_name: HashMap<Arc<str>, Arc<Service>, foldhash::fast::RandomState>,
     in_order: BTreeMap<Arc<str>, Arc<Service>>,
     by_dotted: OnceLock<Dotted>,
+    lowered: OnceLock<Lowered<Arc<Service>>>,
     /// The number of services for each beginning `group@@` of their names.
     groups: HashMap<String, usize, foldhash::fast::RandomState>,
 }
@@ -127,9 +130,11 @@ impl Namespace {
         passing.skip(range.start).take(range.len()).map(|(_, service)| service.clone()).collect()
     }
 
-    /// The names of all services that start with `prefix`, in order.
-    pub(crate) fn names(&self, prefix: &str) -> Vec<Arc<str>> {
-        self.services.read().starting_with(prefix).map(|(name, _)| name.clone()).collect()
+    /// The services whose names (`group@@name`) have `part`, sorted by name.
+    pub(crate) fn containing(&self, part: &Part) -> Vec<Arc<Service>> {
+        let services = self.services.read();
+        let lowered = || Lowered::of(services.in_order.iter().map(|(name, service)| (&**name, service.clone())));
+        services.lowered.get_or_init(lowered).containing(part).cloned().collect()
     }
 
     /// Finds the services with this [name](ServiceKey::plain_name) in all groups.
@@ -176,6 +181,7 @@ impl Namespace {
         *services.groups.entry_ref(group_of(name)).or_default() += 1;
         services.by_name.insert(name.clone(), service.clone());
         services.in_order.insert(name.clone(), service.clone());
+        services.lowered.take();
         if let Some(index) = services.by_dotted.get_mut() {
             index.add(&service);
         }
@@ -187,6 +193,7 @@ impl Namespace {
         let mut services = self.services.write();
         let service = services.by_name.remove(name)?;
         services.in_order.remove(name);
+        services.lowered.take();
         match services.groups.get_mut(group_of(name)) {
             Some(count @ 2..) => *count -= 1,
             _ => _ = services.groups.remove(group_of(name)),

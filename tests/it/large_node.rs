@@ -31,6 +31,8 @@ fn what_is_found_by_address_follows_changes_and_restarts() {
     let machines = |filter: &str| page(&server, &format!("/clients?filter={filter}")).matches("clients?ip=").count();
     assert_eq!(["", "ORDERS", "shop", "0.1", "nobody"].map(machines), [2, 1, 1, 1, 0]);
 
+    server.register("later", "127.0.0.10", 80, &format!("{LASTING}&enabled=false"));
+    assert_eq!(machines("later"), 1);
     server.ask_line("DELETE /v1/ns/instance?serviceName=orders&ip=127.0.0.2&port=80").expect_ok("removal");
     server.ask_line("POST /v1/maintenances?ip=127.0.0.2&port=80").expect_ok("maintenance");
     assert_eq!(look(&server), json!([3, 2, 3]));
@@ -64,6 +66,11 @@ fn configurations_are_found_by_name_whenever_they_were_published() {
     assert_eq!(found("search=blur&group=G*&dataId=*c"), (1, "G2/a_bc".into()));
     assert_eq!(found("search=accurate&group=G&dataId="), (3, "G/A_b G/a_b G/axb".into()));
     assert_eq!(found("search=blur&group=&dataId="), (5, "F/z G/A_b G/a_b".into()));
+    let filtered = |typed: &str| page(&server, &format!("/configurations?dataId={typed}")).contains(">a_bc</a>");
+    assert_eq!(["_BC", "G2", "a*c"].map(filtered), [true, false, true]);
+    change("POST", "G", "later");
+    assert_eq!(found("search=blur&group=&dataId=*ate*"), (1, "G/later".into()));
+    change("DELETE", "G", "later");
     for (sort, expected) in
         [("name", ["A_b", "a_b", "a_bc", "axb", "z"]), ("-name", ["z", "axb", "a_bc", "a_b", "A_b"])]
     {

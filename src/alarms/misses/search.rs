@@ -12,6 +12,7 @@ use crate::model::configuration::Key;
 use crate::model::is_app_name;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
 use crate::model::labels::Labels;
+use crate::model::pattern::Part;
 use crate::registry::Registry;
 
 /// No more near names than this are examined for one request.
@@ -25,6 +26,29 @@ fn group_hash(kind: Kind, namespace: &str, group: &str) -> u64 {
 pub(super) fn exists(registry: &Registry, subject: &Subject) -> bool {
     subject.service().and_then(|key| registry.find_service(&key)).is_some_and(|service| !service.is_empty())
         || subject.configuration().is_some_and(|key| registry.configurations().current(&key).is_some())
+}
+
+/// Returns those of `found` that are near `asked`, the nearest first.
+fn nearest<'s>(asked: &Subject, found: impl Iterator<Item = &'s Subject>, labels: &Labels) -> Vec<&'s Subject> {
+    let others = found.filter(|found| *found != asked);
+    let mut near: Vec<_> = others.filter_map(|found| Some((near::distance(asked, found, labels)?, found))).collect();
+    near.sort_by_key(|(distance, _)| *distance);
+    near.into_iter().map(|(_, found)| found).take(MAX_NEAR).collect()
+}
+
+/// Returns the existing names that are near a single one, the nearest first. This needs no pass over all names.
+pub(crate) fn near_names(registry: &Registry, asked: &Subject) -> Vec<Subject> {
+    let stem = Part::new(near::split(asked.kind, &asked.name).0);
+    let found: Vec<_> = if asked.kind == Kind::Configuration {
+        let all = registry.configurations().containing(Key::range(None, ""), &stem, |key, _| stem.is_in(key.data_id()));
+        all.iter().map(|(key, _)| Subject::of_configuration(key)).collect()
+    } else {
+        let all = registry.namespaces().into_iter().flat_map(|namespace| namespace.containing(&stem));
+        all.filter(|service| !service.is_empty())
+            .map(|service| Subject::of_service(Kind::Service, service.key()))
+            .collect()
+    };
+    nearest(asked, found.iter(), &registry.settings().labels()).into_iter().cloned().collect()
 }
 
 /// The existing names that are near some requests.
@@ -62,11 +86,7 @@ impl Search {
     /// Returns what exists near a name, the nearest first.
     pub(super) fn near(&self, subject: &Subject) -> Vec<&Subject> {
         let family = self.by_family.get(&near::family(subject.kind, &subject.name)).into_iter().flatten();
-        let others = family.filter(|found| *found != subject);
-        let mut near: Vec<_> =
-            others.filter_map(|found| Some((near::distance(subject, found, &self.labels)?, found))).collect();
-        near.sort_by_key(|(distance, _)| *distance);
-        near.into_iter().map(|(_, found)| found).take(MAX_NEAR).collect()
+        nearest(subject, family, &self.labels)
     }
 
     /// Returns what a request may have meant, the nearest first. That is nothing if it is no miss.

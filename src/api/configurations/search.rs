@@ -1,6 +1,6 @@
 //! The use cases that find configurations by patterns or numbers. They may look at every key, so they are slow work.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -39,6 +39,8 @@ pub(crate) struct Query {
     pub(crate) tags: String,
     /// Names of kinds with commas, of which a configuration must have one.
     pub(crate) kinds: String,
+    /// What the filter of the console asks of the data id.
+    pub(crate) id_part: Part,
     /// A further test of the names and details. It runs under a lock, so it must be quick.
     pub(crate) test: Option<Box<dyn Fn(&Key, &Content) -> bool + Send>>,
 }
@@ -104,13 +106,14 @@ pub(crate) fn hits<'a>(app: &'a App, admitted: &Admitted, query: &Query) -> Resu
     let asks_details =
         query.test.is_some() || [&query.app, &query.tags, &query.kinds].iter().any(|one| !one.is_empty());
     let asks_text = text.is_some() || !query.text_part.matches_all();
-    if reads_all && group.is_none() && data_id.is_none() && !asks_details && !asks_text {
+    if reads_all && group.is_none() && data_id.is_none() && query.id_part.matches_all() && !asks_details && !asks_text {
         return Ok(Hits::All(table, namespace.map(str::to_owned)));
     }
     let fits = |pattern: &Option<Regex>, name: &str| pattern.as_ref().is_none_or(|one| one.is_match(name.as_bytes()));
     let mut found = candidates(table, namespace, query, |key, content| {
         let [_, its_group, its_data_id] = key.names();
         fits(&data_id, its_data_id)
+            && query.id_part.is_in(its_data_id)
             && fits(&group, its_group)
             && query.test.as_ref().is_none_or(|test| test(key, content))
             && has_details(query, &tags, content)
@@ -139,7 +142,9 @@ fn candidates(
     let [group, data_id] = [&query.group, &query.data_id].map(|text| text.split(wildcards).next().unwrap_or_default());
     let is_one_name = !data_id.is_empty() && !query.data_id.contains('*');
     let (Some(namespace), true) = (namespace, is_one_name) else {
-        return table.matching(Key::range(namespace, group), |key, one| keep(key, &one.content));
+        let longest = query.data_id.split(wildcards).max_by_key(|text| text.len()).filter(|text| !text.is_empty());
+        let part = longest.map_or_else(|| query.id_part.clone(), Part::new);
+        return table.containing(Key::range(namespace, group), &part, |key, one| keep(key, &one.content));
     };
     let mut found = table.page_by_name(namespace, data_id, 0..usize::MAX);
     found.retain(|(key, one)| keep(key, &one.content));
@@ -216,11 +221,12 @@ pub(crate) fn by_ids(
         return Err(Error::Input(format!("one request may name {MAX_AT_ONCE} configurations")));
     }
     check_serving(app, admitted)?;
-    let (ids, mut found): (HashSet<u64>, _) = (ids.collect(), BTreeMap::new());
-    let table = app.registry.configurations();
-    for (key, configuration) in table.matching(Key::range(only, ""), |key, _| ids.contains(&key.id())) {
-        require(app, admitted, action, &key)?;
-        found.insert(key.id(), (key, configuration));
+    let (table, mut found) = (app.registry.configurations(), BTreeMap::new());
+    for (key, configuration) in ids.filter_map(|id| table.with_id(id)) {
+        if only.is_none_or(|namespace| namespace == key.namespace()) {
+            require(app, admitted, action, &key)?;
+            found.insert(key.id(), (key, configuration));
+        }
     }
     Ok(found)
 }

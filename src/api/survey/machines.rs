@@ -253,8 +253,8 @@ fn hosts_of_instances(app: &App, namespace: &str, part: &Part) -> Vec<Host> {
             }
         }
     };
-    for service in services.page("", 0..usize::MAX, |name, _| Use::service_has_name(name, part)) {
-        add(&service, &|_| true);
+    for service in services.containing(part).iter().filter(|service| Use::Service(service.key()).has_name(part)) {
+        add(service, &|_| true);
     }
     for service in of_apps.iter().filter_map(|name| services.service(name)) {
         add(&service, &|app| is_app_name(app) && part.is_in(app));

@@ -11,7 +11,7 @@ use crate::api::configurations::listen;
 use crate::model::address::Host;
 use crate::model::configuration::Key;
 use crate::model::pattern::Part;
-use crate::model::{InstanceKey, ServiceKey, group_name, plain_name};
+use crate::model::{InstanceKey, ServiceKey};
 
 /// Something that a client uses.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,18 +56,12 @@ impl<'a> Use<'a> {
 
     /// Whether the name or the group has `part`.
     pub(crate) fn has_name(self, part: &Part) -> bool {
-        match self {
-            Self::Service(key) => Self::service_has_name(&key.name, part),
-            Self::Configuration(key) => {
-                part.is_in(key.as_str()) && (part.is_in(key.data_id()) || part.is_in(key.group()))
-            }
-        }
-    }
-
-    /// Like [`has_name`](Self::has_name), for a name of the form `group@@name`.
-    pub(super) fn service_has_name(grouped: &str, part: &Part) -> bool {
+        let whole = match self {
+            Self::Service(key) => &key.name,
+            Self::Configuration(key) => key.as_str(),
+        };
         // Most names fail the first test, which saves splitting them.
-        part.is_in(grouped) && (part.is_in(plain_name(grouped)) || part.is_in(group_name(grouped)))
+        part.is_in(whole) && <[&str; 2]>::from(self.names()).into_iter().any(|name| part.is_in(name))
     }
 }
 

@@ -18,8 +18,7 @@ pub(in crate::console) fn draw(view: &View, sought: &str) -> Markup {
         return html! {};
     }
     let own = words::of(view);
-    let part = Part::new(sought);
-    let query = Query { test: Some(Box::new(move |key, _| part.is_in(key.data_id()))), ..Query::default() };
+    let query = Query { id_part: Part::new(sought), ..Query::default() };
     let mut found: Vec<_> = stored::anywhere(view, query).into_iter().flatten().map(|(key, _)| key).collect();
     found.sort_by_key(|key| key.namespace() != view.namespace);
     let here = found.partition_point(|key| key.namespace() == view.namespace);

@@ -115,19 +115,18 @@ fn split_tags(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the query for what the user has typed into the filters.
 fn query(names: [&str; 4], content: &str) -> Query {
     let [data_id, group, app, tags] = names;
-    let [of_id, of_group, of_app] = [data_id, group, app].map(Part::new);
+    let [id_part, of_group, of_app] = [data_id, group, app].map(Part::new);
     let of_tags: Vec<_> = split_tags(tags).map(Part::new).collect();
     let test = move |key: &Key, stored: &crate::model::configuration::Content| {
         let detail = |name| stored.detail(name).unwrap_or_default();
         // As in Nacos, one of several tags is enough.
         let has_tag = || split_tags(detail(detail::TAGS)).any(|tag| of_tags.iter().any(|part| part.is_in(tag)));
-        of_id.is_in(key.data_id())
-            && of_group.is_in(key.group())
+        of_group.is_in(key.group())
             && (of_app.matches_all() || of_app.is_in(detail(detail::APP)))
             && (of_tags.is_empty() || has_tag())
     };
-    let mut query = Query { text_part: Part::new(content), ..Query::default() };
-    if names.iter().any(|name| !name.is_empty()) {
+    let mut query = Query { id_part, text_part: Part::new(content), ..Query::default() };
+    if [group, app, tags].iter().any(|name| !name.is_empty()) {
         query.test = Some(Box::new(test));
     }
     query

@@ -5,10 +5,10 @@
 //! expression can keep busy for hours. The price is that look-around and back references are not supported here. As in
 //! Java, classes such as `\w` only match ASCII characters.
 
-use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::error::{Error, Result};
+use crate::model::pattern::Part;
 
 /// The maximum size of a compiled regular expression, in bytes.
 const MAX_COMPILED_BYTES: usize = 256 << 10;
@@ -21,7 +21,7 @@ pub(in crate::http) struct Pattern {
     /// The compiled expression. `None` if every service matches.
     whole: Option<Regex>,
     /// A text that each match has. Looking for it rules most names out several times as fast.
-    literal: Option<Finder<'static>>,
+    pub(in crate::http) literal: Part,
 }
 
 impl Pattern {
@@ -55,7 +55,7 @@ impl Pattern {
         let is_plain = |part: &&str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         let plain = if parts.iter().all(is_plain) { parts } else { &[] };
         let longest = plain.iter().flat_map(|part| part.split('.')).max_by_key(|text| text.len());
-        Ok(Self { whole: Some(whole), literal: longest.map(|text| Finder::new(text).into_owned()) })
+        Ok(Self { whole: Some(whole), literal: Part::new(longest.unwrap_or_default()) })
     }
 
     /// Whether every service matches.
@@ -66,7 +66,7 @@ impl Pattern {
     /// Whether the pattern selects the service with the full name `grouped`, such as `DEFAULT_GROUP@@orders`. Like
     /// Nacos, this first appends `:[]` to the name.
     pub(in crate::http) fn matches(&self, grouped: &str) -> bool {
-        self.literal.as_ref().is_none_or(|text| text.find(grouped.as_bytes()).is_some())
+        self.literal.is_in(grouped)
             && self.whole.as_ref().is_none_or(|whole| whole.is_match(&[grouped.as_bytes(), b":[]"].concat()))
     }
 }

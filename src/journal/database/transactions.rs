@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rusqlite::{ErrorCode, Result};
 
-use super::{Cache, Database, READER_WAIT, failure};
+use super::{CACHE_PAGES, Cache, Database, READER_WAIT, SPILL_PAGES, failure};
 use crate::journal::backlog::{Backlog, Step};
 use crate::os::files::change_time;
 use crate::os::names::CAN_REMOVE_OPEN_FILES;
@@ -191,7 +191,13 @@ impl Database {
     /// Runs `query` in one transaction, so that the file is only checked and locked once.
     pub(in crate::journal) fn reading<T>(&self, query: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
         let connection = self.connection()?;
-        let _transaction = connection.is_autocommit().then(|| connection.unchecked_transaction()).transpose()?;
-        query(self)
+        if connection.is_autocommit() {
+            let _transaction = connection.unchecked_transaction()?;
+            return query(self);
+        }
+        // The changed pages may fill the usual cache, and SQLite would then read every other page anew for each row.
+        connection.pragma_update(None, "cache_size", SPILL_PAGES + CACHE_PAGES)?;
+        let result = query(self);
+        connection.pragma_update(None, "cache_size", CACHE_PAGES).and(result)
     }
 }

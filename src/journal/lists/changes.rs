@@ -108,11 +108,15 @@ impl Database {
     pub(in crate::journal) fn change_lists(&mut self, changes: &[&InstanceChange]) -> Result<()> {
         let mut values = Vec::with_capacity(changes.len() * STATE_COLUMNS);
         let mut due = Vec::new();
-        for change in changes {
-            let key = change.key();
-            let mut service = self.service_at(&key, change.at_ms)?;
-            values.extend(self.next_state(&service, Some(&change.place), change.look.as_ref()));
-            service.spare -= 1;
+        for run in changes.chunk_by(|one, next| one.service == next.service && one.namespace == next.namespace) {
+            let Some(first) = run.first() else { continue };
+            let key = first.key();
+            let mut service = self.service_at(&key, first.at_ms)?;
+            for change in run {
+                service.last_ms = service.last_ms.max(signed(self.laps.list_time(change.at_ms)));
+                values.extend(self.next_state(&service, Some(&change.place), change.look.as_ref()));
+                service.spare -= 1;
+            }
             if service.spare <= 0 {
                 due.push(key.clone());
             }

@@ -1,13 +1,15 @@
-//! Lists the current texts, in the order of their keys or of their data ids.
+//! Lists and finds the current texts: in the order of their keys or data ids, by a part of their names, or by their ids.
 //!
-//! The second order needs an index. The first question builds it, and until then it takes no memory.
+//! The first question that needs an index builds it, and until then it takes no memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::{Bound, Range};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::{Configurations, Entry, Tables};
 use crate::model::configuration::{Configuration, Key};
+use crate::model::pattern::Part;
+use crate::registry::lowered::Lowered;
 
 /// A search locks the table for this many keys at a time.
 const KEYS_AT_ONCE: usize = 512;
@@ -15,8 +17,14 @@ const KEYS_AT_ONCE: usize = 512;
 /// A configuration with its key.
 pub(crate) type Found = (Key, Arc<Configuration>);
 
-/// The keys that have a current text, each behind its [`sort_name`].
-pub(super) type ByName = BTreeSet<(String, Key)>;
+/// The indexes of the keys that have a current text.
+#[derive(Default)]
+pub(super) struct Indexes {
+    /// Each key stands behind its [`sort_name`].
+    by_name: OnceLock<BTreeSet<(String, Key)>>,
+    by_id: OnceLock<HashMap<u64, Key>>,
+    lowered: OnceLock<Lowered<Key>>,
+}
 
 /// Returns the namespace and the data id in lower case, with a slash between them.
 fn sort_name(namespace: &str, data_id: &str) -> String {
@@ -28,16 +36,27 @@ fn found(row: (&Key, &Entry)) -> Option<Found> {
     entry.current.as_ref().map(|current| (key.clone(), current.clone()))
 }
 
-impl Tables {
+impl Indexes {
     /// Notes that a key has got its first current text, or has lost it.
-    pub(super) fn note_name(&mut self, key: &Key, exists: bool) {
-        let Some(index) = self.by_name.get_mut() else { return };
-        let named = (sort_name(key.namespace(), key.data_id()), key.clone());
-        if exists {
-            index.insert(named)
-        } else {
-            index.remove(&named)
-        };
+    pub(super) fn note(&mut self, key: &Key, exists: bool) {
+        self.lowered.take();
+        if let Some(index) = self.by_name.get_mut() {
+            let named = (sort_name(key.namespace(), key.data_id()), key.clone());
+            _ = if exists { index.insert(named) } else { index.remove(&named) };
+        }
+        if let Some(index) = self.by_id.get_mut() {
+            _ = if exists { index.insert(key.id(), key.clone()) } else { index.remove(&key.id()) };
+        }
+    }
+}
+
+impl Tables {
+    fn current_keys(&self) -> impl Iterator<Item = &Key> {
+        self.entries.iter().filter(|(_, entry)| entry.current.is_some()).map(|(key, _)| key)
+    }
+
+    fn find(&self, key: &Key) -> Option<Found> {
+        found(self.entries.get_key_value(key)?)
     }
 }
 
@@ -62,7 +81,7 @@ impl Configurations {
 
     /// Returns the current texts among some `keys` that `keep` accepts, in the order of their keys. The table is locked
     /// while `keep` runs.
-    pub(crate) fn matching(&self, keys: Range<Key>, keep: impl Fn(&Key, &Configuration) -> bool) -> Vec<Found> {
+    fn matching(&self, keys: Range<Key>, keep: impl Fn(&Key, &Configuration) -> bool) -> Vec<Found> {
         let mut all = Vec::new();
         let mut from = Some(keys.start);
         while let Some(start) = from {
@@ -80,12 +99,37 @@ impl Configurations {
     pub(crate) fn page_by_name(&self, namespace: &str, start: &str, range: Range<usize>) -> Vec<Found> {
         let start = sort_name(namespace, start);
         let tables = self.0.read();
-        let index = tables.by_name.get_or_init(|| {
-            let current = tables.entries.iter().filter(|(_, entry)| entry.current.is_some());
-            current.map(|(key, _)| (sort_name(key.namespace(), key.data_id()), key.clone())).collect()
-        });
+        let named = |key: &Key| (sort_name(key.namespace(), key.data_id()), key.clone());
+        let index = tables.indexes.by_name.get_or_init(|| tables.current_keys().map(named).collect());
         let named = index.range((start.clone(), Key::range(None, "").start)..);
         let keys = named.take_while(|(name, _)| name.starts_with(&start)).skip(range.start).take(range.len());
-        keys.filter_map(|(_, key)| found(tables.entries.get_key_value(key)?)).collect()
+        keys.filter_map(|(_, key)| tables.find(key)).collect()
+    }
+
+    /// Like [`matching`](Self::matching), but it may skip the keys (`NAMESPACE/GROUP/DATAID`) that lack `part`.
+    pub(crate) fn containing(
+        &self,
+        keys: Range<Key>,
+        part: &Part,
+        keep: impl Fn(&Key, &Configuration) -> bool,
+    ) -> Vec<Found> {
+        if !part.matches_all() {
+            let tables = self.0.read();
+            let lowered = || Lowered::of(tables.current_keys().map(|key| (key.as_str(), key.clone())));
+            let few: Vec<_> = tables.indexes.lowered.get_or_init(lowered).containing(part).take(KEYS_AT_ONCE).collect();
+            if few.len() < KEYS_AT_ONCE {
+                let found = few.into_iter().filter(|key| keys.contains(key)).filter_map(|key| tables.find(key));
+                return found.filter(|(key, one)| keep(key, one)).collect();
+            }
+        }
+        self.matching(keys, keep)
+    }
+
+    /// Finds a current text by the [`id`](Key::id) of its key.
+    pub(crate) fn with_id(&self, id: u64) -> Option<Found> {
+        let tables = self.0.read();
+        let index =
+            tables.indexes.by_id.get_or_init(|| tables.current_keys().map(|key| (key.id(), key.clone())).collect());
+        tables.find(index.get(&id)?)
     }
 }

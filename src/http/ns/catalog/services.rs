@@ -50,7 +50,10 @@ pub(in crate::http) fn matching(call: &Call<'_>) -> Result<Selection> {
     let filter = |name| call.params.raw(name).unwrap_or_default();
     let pattern = Pattern::of_parts(filter("groupNameParam"), filter("serviceNameParam"))?;
     let services = select(call.app, call.admitted()?, call.namespace(), None);
-    Ok(if pattern.matches_all() { services } else { services.filter_names(|name| pattern.matches(name)) })
+    if pattern.matches_all() {
+        return Ok(services);
+    }
+    Ok(services.containing(&pattern.literal).filter(|service| pattern.matches(&service.key().name)))
 }
 
 /// Reads a boolean parameter. A missing parameter counts as `false`, but an empty one is an error.
