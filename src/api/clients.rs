@@ -103,18 +103,17 @@ impl Wanted {
                 Client { updated_ms, app, agent, instances, subscriptions, is_served_here: true },
             );
         }
-        for (service, key, app) in self.udp_subscriptions(app) {
+        for (service, address, agent, app) in self.udp_subscriptions(app) {
             let id =
-                ClientId::Address { ip: key.0.ip().to_string().into(), port: key.0.port().into(), ephemeral: true };
-            let client =
-                Client { app, agent: key.1, subscriptions: vec![service], is_served_here: true, ..Client::default() };
+                ClientId::Address { ip: address.ip().to_string().into(), port: address.port().into(), ephemeral: true };
+            let client = Client { app, agent, subscriptions: vec![service], is_served_here: true, ..Client::default() };
             self.add(&mut clients, id, client);
         }
         clients
     }
 
-    /// Returns the subscriptions over UDP that may be wanted, each with the address and library, and the application.
-    fn udp_subscriptions(&self, app: &App) -> Vec<(ServiceKey, (SocketAddr, String), String)> {
+    /// Returns the subscriptions over UDP that may be wanted, each with its client's address, library and application.
+    fn udp_subscriptions(&self, app: &App) -> Vec<(ServiceKey, SocketAddr, String, String)> {
         let only = match &self.which {
             Which::One(ClientId::Address { ip, port, .. }) => Some((ip.parse().ok(), *port)),
             Which::One(ClientId::Connection { .. }) => return Vec::new(),
@@ -123,7 +122,7 @@ impl Wanted {
         let mut found = Vec::new();
         let mut note = |service: &ServiceKey, key: &SubscriberKey, subscription: &Subscription| {
             if only.is_none_or(|only| only == (Some(key.listed.ip()), key.listed.port().into())) {
-                found.push((service.clone(), (key.listed, key.agent.to_string()), subscription.app.to_string()));
+                found.push((service.clone(), key.listed, key.agent.to_string(), subscription.app.to_string()));
             }
         };
         match self.service() {
@@ -176,21 +175,16 @@ impl Wanted {
 pub(crate) fn count(app: &App, survey: &Survey) -> Counts {
     let (owners, own_connections) = (app.members.ownership(), clients::count(app));
     let is_owned = |service: &Service| app.cluster.is_none() || owners.is_owner(&service.key().name);
-    let index = app.registry.addresses();
-    let AddressCounts { mut ephemeral, persistent } = index.client_counts();
-    let mut responsible = if app.cluster.is_none() {
-        ephemeral + persistent
-    } else {
-        let mut known = foldhash::HashMap::default();
-        index.count_clients(|service| *known.entry(Arc::as_ptr(service)).or_insert_with(|| is_owned(service)))
-    };
+    let AddressCounts { mut ephemeral, persistent } = app.registry.addresses().client_counts();
+    let mut responsible = if app.cluster.is_none() { ephemeral + persistent } else { count_addresses(app, is_owned) };
     let mut connections = survey.client_count;
     for (id, client) in &survey.wanted_clients {
         let ClientId::Address { ip, port, .. } = id else {
             connections += 1;
             continue;
         };
-        let host = Host::parse(ip);
+        // Changes wait for the index, so it is only held for one client at a time.
+        let (host, index) = (Host::parse(ip), app.registry.addresses());
         let instances = || index.of_client(&host, ip, *port, true);
         ephemeral += usize::from(instances().next().is_none());
         responsible += usize::from(client.is_served_here && !instances().any(|(service, _)| is_owned(service)));
@@ -205,4 +199,12 @@ pub(crate) fn count(app: &App, survey: &Survey) -> Counts {
         persistent_ip_port_client_count: persistent,
         responsible_client_count: responsible + own_connections,
     }
+}
+
+/// Counts the addresses of the instances without a connection in the services that pass `test`.
+fn count_addresses(app: &App, test: impl Fn(&Service) -> bool) -> usize {
+    let mut slots: Vec<_> =
+        app.registry.services().iter().filter(|one| test(one)).flat_map(|one| one.slots()).collect();
+    slots.retain(|slot| slot.with(|known| known.connected_client().is_none()));
+    slots.iter().map(|slot| (slot.ip(), slot.port(), slot.is_ephemeral())).collect::<foldhash::HashSet<_>>().len()
 }

@@ -149,13 +149,6 @@ impl Index {
         there.filter(move |(_, slot)| slot.is_ephemeral() == ephemeral && slot.ip() == ip)
     }
 
-    /// Counts the addresses of [`client_counts`](Self::client_counts) with an instance in a service that passes `test`.
-    pub(crate) fn count_clients(&self, mut test: impl FnMut(&Arc<Service>) -> bool) -> usize {
-        let passing = self.spaces.values().flat_map(|space| space.loose.all()).filter(|(service, _)| test(service));
-        let clients = passing.map(|(_, slot)| (slot.ip(), slot.port(), slot.is_ephemeral()));
-        clients.collect::<foldhash::HashSet<_>>().len()
-    }
-
     pub(crate) fn client_counts(&self) -> AddressCounts {
         self.clients
     }

@@ -16,7 +16,7 @@ use crate::store::datadir::layout::{JOURNAL, JOURNAL_BACKLOG};
 
 /// This many rows are written together. A checkpoint of a list can be late by as many rows.
 const ROWS_AT_ONCE: usize = 512;
-/// A commit empties a cache that has more subjects or services than this.
+/// A commit forgets the cached subjects and services once there are more of either than this.
 const MAX_CACHED: usize = 4_096;
 
 /// Whether `error` says that another program has locked the file.
@@ -162,7 +162,7 @@ impl Database {
         self.close_log();
         self.cache.is_open = false;
         if self.cache.subjects.len().max(self.cache.services.len()) > MAX_CACHED {
-            self.cache = Cache { names: std::mem::take(&mut self.cache.names), ..Cache::default() };
+            (self.cache.subjects, self.cache.services) = Default::default();
         }
         self.backlog = Backlog::after(self.marks);
         // A file that stays does no harm, because it follows an earlier state.

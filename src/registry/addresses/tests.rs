@@ -66,7 +66,6 @@ fn check_index(registry: &Registry) {
     let clients: BTreeSet<_> = loose.iter().map(|(_, slot)| (slot.ip(), slot.port(), slot.is_ephemeral())).collect();
     let (ephemeral, index) = (clients.iter().filter(|client| client.2).count(), registry.addresses());
     assert_eq!(index.client_counts(), AddressCounts { ephemeral, persistent: clients.len() - ephemeral });
-    assert_eq!(index.count_clients(|_| true), clients.len());
     for namespace in NAMESPACES {
         let own = || loose.iter().filter(|(service, _)| *service.key().namespace == *namespace);
         let hosts: BTreeSet<_> = own().map(|(_, slot)| Host::parse(slot.ip())).collect();

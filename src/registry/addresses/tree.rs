@@ -55,13 +55,7 @@ fn at<H: Ord + Clone>(map: &Map<H>, host: H, port: Option<i32>) -> impl Iterator
     let from = map.range((host.clone(), port.unwrap_or(i32::MIN), Identity(None))..);
     let there = from
         .take_while(move |((its_host, its_port, _), _)| *its_host == host && port.is_none_or(|port| port == *its_port));
-    there.filter_map(placed)
-}
-
-fn placed<'m, H>(
-    ((.., slot), service): (&'m (H, i32, Identity), &'m Arc<Service>),
-) -> Option<(&'m Arc<Service>, &'m Arc<Slot>)> {
-    Some((service, slot.0.as_ref()?))
+    there.filter_map(|((.., slot), service)| Some((service, slot.0.as_ref()?)))
 }
 
 /// Returns each host once.
@@ -104,10 +98,6 @@ impl Tree {
             None => (None, Some(at(&self.others, host.clone(), port))),
         };
         v4.into_iter().flatten().chain(others.into_iter().flatten())
-    }
-
-    pub(super) fn all(&self) -> impl Iterator<Item = (&Arc<Service>, &Arc<Slot>)> {
-        self.v4.iter().filter_map(placed).chain(self.others.iter().filter_map(placed))
     }
 
     /// Returns the hosts whose text has `part`, in order.
