@@ -16,6 +16,7 @@
 //! it dies, its clients need a while to notice that and to connect to another node. So the others wait much longer
 //! (`AWAY_MS`). A node that is cut off from the majority waits as long for every client that may be with the others.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::TICK_MS;
@@ -48,6 +49,8 @@ pub(super) const MAX_COMMANDS: usize = 1_000;
 /// Timers for all ephemeral instances. They find out which clients have stopped sending heartbeats.
 pub struct Expiry {
     wheel: Wheel<Timer>,
+    /// Timers that have ended, with their deadlines. Those beyond [`MAX_COMMANDS`] wait here for a later tick.
+    due: VecDeque<(u64, Timer)>,
     remove: bool,
     /// The number of this node if it is a member of a cluster.
     member: Option<u32>,
@@ -92,7 +95,7 @@ impl Expiry {
     /// is a member of a cluster. Before an instance expires, the other members are then asked whether they have
     /// received a heartbeat.
     pub fn new(now_ms: u64, remove: bool, member: Option<u32>) -> Self {
-        Self { wheel: Wheel::new(now_ms), remove, member, silent: Vec::new(), away_ms: AWAY_MS }
+        Self { wheel: Wheel::new(now_ms), due: VecDeque::new(), remove, member, silent: Vec::new(), away_ms: AWAY_MS }
     }
 
     /// Sets how many ms an instance waits for a client that was connected to another node.
@@ -102,7 +105,7 @@ impl Expiry {
 
     /// Returns the number of timers.
     pub fn planned(&self) -> usize {
-        self.wheel.len()
+        self.wheel.len() + self.due.len()
     }
 
     /// Returns after how many ms of silence an instance is unhealthy, and after how many it is removed.
@@ -210,13 +213,12 @@ impl Expiry {
         is_owner: &dyn Fn(&str) -> bool,
     ) -> Expirations {
         let mut expirations = Expirations { silent: std::mem::take(&mut self.silent), ..Expirations::default() };
-        for (deadline, Timer { service, slot, is_lenient }) in self.wheel.tick(now_ms) {
+        self.due.extend(self.wheel.tick(now_ms));
+        while expirations.commands.len() < MAX_COMMANDS
+            && let Some((deadline, Timer { service, slot, is_lenient })) = self.due.pop_front()
+        {
             // Skip an outdated timer: the instance has a newer one, or the instance has been removed.
             if slot.is_gone() || slot.armed_ms() != deadline {
-                continue;
-            }
-            if expirations.commands.len() >= MAX_COMMANDS {
-                self.plan(now_ms + TICK_MS, Timer { service, slot, is_lenient });
                 continue;
             }
             let (key, last_beat_ms) = (|| slot.key(service.key()), slot.last_beat_ms());
@@ -248,6 +250,9 @@ impl Expiry {
             };
             let is_lenient = !is_owner && slot.with(is_short);
             self.plan(next.min(now_ms.saturating_add(FURTHEST_MS)), Timer { service, slot, is_lenient });
+        }
+        if self.due.is_empty() {
+            self.due.shrink_to_fit();
         }
         expirations
     }
