@@ -25,6 +25,7 @@ mod describe;
 mod detail;
 mod entries;
 mod files;
+mod hosts;
 mod json;
 mod laps;
 mod lists;

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use itertools::Itertools;
 use maud::{Markup, html};
 
 use super::service::instances::state_of;
 use super::services::time_since;
-use super::table::{filters, needed_rows, open_rows, paginate, search_field, table};
+use super::table::{filters, needed_rows, open_rows, paginate_first, search_field, table};
 use super::view::View;
 use super::widgets::{DATE_AND_TIME, Severity, application, element_id, number, status, time};
 use super::words::{Words, fill};
@@ -189,20 +190,28 @@ pub(super) fn facts(view: &View, member: &str, client: &Connection) -> Markup {
     }
 }
 
+/// A row on the page of one machine: what is used, by which client, and the member that knows it.
+type UseRow<'a> = (Option<&'a (Used, bool)>, &'a User, &'a Arc<str>);
+
+fn order<'a>(&(used, user, _): &UseRow<'a>) -> impl Ord + use<'a> {
+    (used.is_none(), used, &user.app, &user.agent, user.connection)
+}
+
 fn one_machine(view: &View, host: &Host) -> Content {
     let words = view.words;
     let machines = wanted(view).one(&view.app, &view.survey.machines);
-    let mut all = Vec::new();
+    let (mut all, mut unconnected) = (Vec::new(), Vec::new());
     for (member, user) in machines.values().flatten() {
-        all.extend(user.uses.iter().map(|used| (Some(used), user, member)));
+        let rows = if user.connection.is_some() { &mut all } else { &mut unconnected };
+        rows.extend(user.uses.iter().sorted().dedup().map(|used| (Some(used), user, member)));
         if user.uses.is_empty() {
-            all.push((None, user, member));
+            rows.push((None, user, member));
         }
     }
-    all.sort_by_key(|(used, user, _)| (used.is_none(), *used, &user.app, &user.agent, user.connection));
     // A client of Nacos 1.x asks the members in turn, and so is subscribed on several of them.
-    all.dedup_by_key(|(used, user, _)| (*used, &user.app, &user.agent, user.connection));
-    let (shown, footer) = paginate(view, &all);
+    all.extend(unconnected.into_iter().sorted_by_key(order).dedup_by(|a, b| order(a) == order(b)));
+    let first = all.iter().k_smallest_by_key(needed_rows(view).min(all.len()), |row| order(row)).collect_vec();
+    let (shown, footer) = paginate_first(view, &first, all.len());
     let heads = html! {
         th { (words.client_use) } th { (words.used) } th { (words.state) } th { (words.application) } th { (words.connection) }
     };

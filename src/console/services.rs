@@ -5,7 +5,9 @@
 //! with this address instead. Configurations whose names contain the text stand above the list.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
+use itertools::Itertools;
 use maud::{Markup, html};
 
 use super::form::{Dialog, field, hidden, metadata_field};
@@ -26,7 +28,7 @@ use crate::model::{DEFAULT_GROUP, Metadata, group_name, plain_name};
 
 /// A service in the list.
 struct Line {
-    summary: ServiceSummary,
+    service: Arc<Service>,
     /// The place of its incident among all, the most urgent first, and its form.
     incident: Option<(usize, Form)>,
 }
@@ -59,18 +61,19 @@ impl Named {
             all_absent += usize::from(service.is_none());
             if fits(&one.service.name) {
                 absent += usize::from(service.is_none());
-                let summary = service.map_or_else(|| ServiceSummary::of_absent(&one.service), ServiceSummary::of);
-                urgent.push(Line { summary, incident: Some((at, one.form)) });
+                let service = service.unwrap_or_else(|| Arc::new(Service::new(one.service.clone())));
+                urgent.push(Line { service, incident: Some((at, one.form)) });
             }
         }
         let listed: HashSet<_> = incidents.iter().map(|one| &one.service).collect();
         let unwell =
             api::services::namespaces(&view.app, Some(&view.namespace)).into_iter().flat_map(|one| one.unwell());
         let unwell = unwell.filter(|service| !listed.contains(service.key()) && fits(&service.key().name));
-        urgent.extend(unwell.map(|service| Line { summary: ServiceSummary::of(service), incident: None }));
-        urgent.sort_by_key(|line| (line.incident.map_or(usize::MAX, |(place, _)| place), line.summary.trouble));
+        urgent.extend(unwell.map(|service| Line { service, incident: None }));
+        let trouble = |line: &Line| ServiceSummary::of(line.service.clone()).trouble;
+        urgent.sort_by_cached_key(|line| (line.incident.map_or(usize::MAX, |(place, _)| place), trouble(line)));
         let (all, populated) = (present.len() + absent, present.clone().populated().len());
-        let down = urgent.iter().filter(|line| line.summary.counts.instances == 0).count();
+        let down = urgent.iter().filter(|line| line.service.is_empty()).count();
         Self {
             counts: [populated + down, urgent.len(), all.saturating_sub(populated), all],
             present,
@@ -82,13 +85,13 @@ impl Named {
     /// Returns the first `limit` services in a state: the urgent ones, and then the others in the order of their names.
     fn first(self, state: &StateFilter, limit: usize) -> Vec<Line> {
         let Self { present, urgent: mut lines, .. } = self;
-        let urgent: HashSet<_> = lines.iter().map(|line| line.summary.service.key()).collect();
+        let urgent: HashSet<_> = lines.iter().map(|line| line.service.key()).collect();
         let is_calm =
             |service: &Service| (state.includes)(false, service.is_empty()) && !urgent.contains(service.key());
         let has_calm = [false, true].into_iter().any(|is_empty| (state.includes)(false, is_empty));
         let calm = present.page_of(0..if has_calm { limit } else { 0 }, is_calm);
-        lines.retain(|line| (state.includes)(true, line.summary.counts.instances == 0));
-        lines.extend(calm.into_iter().map(|service| Line { summary: ServiceSummary::of(service), incident: None }));
+        lines.retain(|line| (state.includes)(true, line.service.is_empty()));
+        lines.extend(calm.into_iter().map(|service| Line { service, incident: None }));
         lines
     }
 }
@@ -115,8 +118,7 @@ pub(super) fn draw(view: &View) -> Content {
     let states = counted.map(|(state, count)| (state.name, html! { ((state.text)(words)) small { (number(count)) } }));
     let sorting = Sorting::read(view, "state");
     let is_by_urgency = sorting.column == "state" && !sorting.is_descending;
-    let mut lines = named.first(state, if is_by_urgency { needed_rows(view) } else { usize::MAX });
-    sort(view, &mut lines, &sorting);
+    let lines = sorted(view, named.first(state, if is_by_urgency { needed_rows(view) } else { usize::MAX }), &sorting);
     let (shown, footer) = paginate_first(view, &lines, total);
     let fields = html! {
         (search_field(view, "q", 30, words.name_contains))
@@ -161,26 +163,33 @@ const STATES: [StateFilter; 4] = [
     StateFilter { name: "all", text: |words| words.all, includes: |_, _| true },
 ];
 
-/// Sorts the services by the chosen column. Services with equal values are in the order of their names.
-fn sort(view: &View, lines: &mut [Line], sorting: &Sorting) {
-    fn by<K: Ord>(lines: &mut [Line], value: impl Fn(&Service) -> K) {
-        lines.sort_by(|a, b| a.summary.service.key().name.cmp(&b.summary.service.key().name));
-        lines.sort_by_cached_key(|line| value(&line.summary.service));
+/// Returns the services up to the end of the open page, sorted by the chosen column. Services with equal values are in
+/// the order of their names.
+fn sorted(view: &View, mut lines: Vec<Line>, sorting: &Sorting) -> Vec<Line> {
+    fn by<K: Ord>(lines: Vec<Line>, (count, is_descending): (usize, bool), value: impl Fn(&Service) -> K) -> Vec<Line> {
+        let order = |(a, one): &(K, Line), (b, other): &(K, Line)| {
+            let order = a.cmp(b).then_with(|| one.service.key().name.cmp(&other.service.key().name));
+            if is_descending { order.reverse() } else { order }
+        };
+        let valued = lines.into_iter().map(|line| (value(&line.service), line));
+        valued.k_smallest_relaxed_by(count, order).map(|(_, line)| line).collect()
     }
-    match &*sorting.column {
-        "name" => by(lines, |service| service.key().plain_name().to_lowercase()),
-        "group" => by(lines, |service| service.key().group().to_lowercase()),
-        "clusters" => by(lines, Service::cluster_count),
-        "subscribers" => {
-            let counts = view.survey.subscriber_counts(&view.app, &view.namespace);
-            by(lines, |service| counts.get(&service.key().name));
-        }
-        // The column shows how long ago the last change was, so the latest change is the smallest value.
-        "changed" => by(lines, |service| u64::MAX - service.changed_ms()),
-        _ => {}
-    }
+    // The first lines are likely to stay, so that most others need one comparison.
     if sorting.is_descending {
         lines.reverse();
+    }
+    let wanted = (needed_rows(view).min(lines.len()), sorting.is_descending);
+    match &*sorting.column {
+        "name" => by(lines, wanted, |service| service.key().plain_name().to_lowercase()),
+        "group" => by(lines, wanted, |service| service.key().group().to_lowercase()),
+        "clusters" => by(lines, wanted, Service::cluster_count),
+        "subscribers" => {
+            let counts = view.survey.subscriber_counts(&view.app, &view.namespace);
+            by(lines, wanted, |service| counts.get(&service.key().name))
+        }
+        // The column shows how long ago the last change was, so the latest change is the smallest value.
+        "changed" => by(lines, wanted, |service| u64::MAX - service.changed_ms()),
+        _ => lines,
     }
 }
 
@@ -198,7 +207,8 @@ fn services_table(view: &View, sorting: &Sorting, services: &[Line]) -> Markup {
     table(heads, html! { @for service in services { (row(view, service)) } })
 }
 
-fn row(view: &View, Line { summary, incident }: &Line) -> Markup {
+fn row(view: &View, Line { service, incident }: &Line) -> Markup {
+    let summary = &ServiceSummary::of(service.clone());
     let class = if incident.is_some() { Severity::Bad.class() } else { row_class(summary) };
     let part = if incident.is_some() && summary.counts.instances == 0 { "timeline" } else { "" };
     let former_size = if let Some((_, Form::Reduced { size, .. })) = incident { *size } else { 0 };

@@ -6,7 +6,7 @@
 
 mod transactions;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::backlog::{Backlog, Step};
 use super::describe::SUMMARIES;
 use super::files;
+use super::hosts::Hosts;
 use super::laps::Laps;
 use super::lists::Services;
 use super::subjects::Names;
@@ -119,12 +120,20 @@ pub(super) struct Cache {
     /// The ids of subjects, by their joined names.
     pub(super) subjects: HashMap<Vec<u8>, i64>,
     pub(super) services: Services,
-    /// The names of all subjects, for readers with a filter.
-    pub(super) names: RefCell<Names>,
+    pub(super) copies: Copies,
     /// SQLite's `data_version` when the rows were read.
     version: i64,
     /// Whether a transaction has begun and was not committed.
     is_open: bool,
+}
+
+/// What readers with a filter keep of the tables.
+#[derive(Default)]
+pub(super) struct Copies {
+    pub(super) names: RefCell<Names>,
+    pub(super) hosts: RefCell<Hosts>,
+    /// SQLite's `data_version` when a reader last asked for them.
+    version: Cell<i64>,
 }
 
 /// Where the file of a journal was opened.
@@ -250,6 +259,16 @@ impl Database {
             self.check_place()?;
         }
         Ok(&self.connection)
+    }
+
+    /// Returns the readers' copies. They are empty if another program has changed the file.
+    pub(super) fn copies(&self) -> Result<&Copies> {
+        let Copies { names, hosts, version } = &self.cache.copies;
+        let now = self.first("PRAGMA data_version", [], |row| row.get(0))?.unwrap_or_default();
+        if version.replace(now) != now {
+            drop((names.take(), hosts.take()));
+        }
+        Ok(&self.cache.copies)
     }
 
     /// Opens the journal in the data folder `dir` for reading. Its node may be running or not.

@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use itertools::Itertools;
 use rusqlite::types::ValueRef;
 use rusqlite::{Result, Row, params};
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,8 @@ const MANY_ENTRIES: usize = 4;
 const LATEST: i64 = 2_000;
 /// Up to this many subjects are asked without that look.
 const FEW_SUBJECTS: usize = 100;
+/// An address with fewer entries has them read by their ids. Those of a busier one soon turn up among all.
+const FEW_ENTRIES: usize = 500;
 /// One page of a reader that follows the journal looks at no more entries than this.
 const FOLLOWED: i64 = 10_000;
 /// The search for suspects looks at no more changes than this.
@@ -53,7 +56,7 @@ pub(crate) struct Filter {
     /// What the filters of the console ask of the name and the user.
     pub(crate) name_part: Part,
     pub(crate) user_part: Part,
-    /// The address of an instance, as `ip` or `ip:port`. No index has it, so the search reads one entry after the other.
+    /// The address of an instance, as `ip` or `ip:port`.
     pub(crate) address: Option<String>,
     /// Whether a search by address ends after the latest entries.
     pub(crate) is_quick: bool,
@@ -402,11 +405,17 @@ impl Database {
         // SQLite first drops the entries that lack a text which every spelling of the address has. For IPv6, that is `[`.
         let host = address::ip_in(typed);
         let part = host.map(|ip| if ip.is_ipv4() { ip.to_string() } else { "[".into() }).unwrap_or_default();
-        let mut statement = self.connection()?.prepare_cached(
-            "SELECT * FROM (SELECT id, subject, instance FROM entries INDEXED BY entries_by_time WHERE time_ms BETWEEN ?1 \
-             AND ?2 AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4) WHERE instr(instance, ?5)",
-        )?;
-        let limit = if search.filter.is_quick { LATEST } else { i64::MAX };
+        let (ids, limit) = match search.filter.is_quick {
+            true => (None, LATEST),
+            false => (Some(self.ids_at(typed, FEW_ENTRIES)?).filter(|ids| ids.len() < FEW_ENTRIES), i64::MAX),
+        };
+        let among = ids.map_or("INDEXED BY entries_by_time WHERE".into(), |ids| {
+            format!("NOT INDEXED WHERE id IN ({}) AND", ids.iter().format(","))
+        });
+        let mut statement = self.connection()?.prepare(&format!(
+            "SELECT * FROM (SELECT id, subject, instance FROM entries {among} time_ms BETWEEN ?1 AND ?2 \
+             AND (time_ms < ?2 OR id < ?3) ORDER BY time_ms DESC, id DESC LIMIT ?4) WHERE instr(instance, ?5)"
+        ))?;
         let mut rows = statement.query(params![from_ms, start.0, start.1, limit, part])?;
         let mut ids = Vec::new();
         while ids.len() <= search.filter.size

@@ -18,8 +18,6 @@ pub(super) struct Names {
     texts: String,
     /// The namespaces, each with the number that stands for it.
     namespaces: HashMap<String, u32>,
-    /// SQLite's `data_version` when the rows were read.
-    version: i64,
 }
 
 struct Row {
@@ -32,10 +30,6 @@ struct Row {
 
 impl Names {
     fn catch_up(&mut self, database: &Database) -> Result<()> {
-        let version = database.first("PRAGMA data_version", [], |row| row.get(0))?.unwrap_or_default();
-        if version != self.version {
-            *self = Self { version, ..Self::default() };
-        }
         let sql = "SELECT id, kind, namespace, name, user FROM subjects WHERE id > ? ORDER BY id";
         let mut statement = database.connection()?.prepare_cached(sql)?;
         let mut rows = statement.query([self.rows.last().map_or(i64::MIN, |last| last.id)])?;
@@ -82,7 +76,7 @@ impl Database {
             let sql = "SELECT id FROM subjects WHERE namespace = ? AND name = ? ORDER BY id";
             return self.all(sql, [namespace, name], |row| row.get(0));
         }
-        let mut names = self.cache.names.borrow_mut();
+        let mut names = self.copies()?.names.borrow_mut();
         names.catch_up(self)?;
         Ok(names.candidates(filter))
     }

@@ -140,6 +140,48 @@ fn pages_have_what_a_search_of_all_entries_finds() {
 }
 
 #[test]
+fn an_address_has_the_entries_that_name_it_while_the_journal_grows_and_shrinks() {
+    let (mut database, mut rng, mut entries) = (database(), fastrand::Rng::with_seed(3), Vec::new());
+    let visible: Visible = Box::new(|_| true);
+    for round in 0..4 {
+        database.marks.last_id += 1_000;
+        for _ in 0..600 {
+            let rare = ["10.0.0.2:80", "10.0.0.2:81", "10.0.0.22:80", "[fd00::1]:80", "Db.Example:80"];
+            let instance = rng.bool().then(|| rare.get(rng.usize(..40)).unwrap_or(&"10.0.0.1:80").to_string());
+            let (id, subject) = (database.marks.last_id + 1, Subject::named(Kind::Instance, "a"));
+            entries.push(Entry { id, instance, ..Entry::new(rng.u64(..500), subject, Action::Updated) });
+            database.add(entries.last().unwrap(), false).unwrap();
+        }
+        if round == 2 {
+            let step = database.give_up(trim::Choice::All, 1_300, 0);
+            sweep(&mut database, Some(step));
+            entries.retain(|entry| entry.id > 1_300);
+        }
+        entries.sort_by_key(|entry| std::cmp::Reverse((entry.time_ms, entry.id)));
+        for (typed, start) in [
+            ("10.0.0.1", "10.0.0.1:"),
+            ("10.0.0.2", "10.0.0.2:"),
+            ("::ffff:10.0.0.2", "10.0.0.2:"),
+            ("10.0.0.2:81", "10.0.0.2:81"),
+            ("FD00:0::1", "[fd00"),
+            ("[fd00::1]:80", "[fd00"),
+            ("db.example", "Db"),
+            ("10.0.0.3", "none"),
+        ] {
+            let (mut filter, mut found) =
+                (Filter { address: Some(typed.into()), size: 90, ..Filter::default() }, vec![]);
+            while found.is_empty() || filter.before.is_some() {
+                let page = database.page(&filter, &visible).unwrap();
+                filter.before = page.next;
+                found.push(page.entries);
+            }
+            let is_there = |entry: &&Entry| entry.instance.as_ref().is_some_and(|text| text.starts_with(start));
+            assert!(found.concat().iter().eq(entries.iter().filter(is_there)), "{typed} in round {round}");
+        }
+    }
+}
+
+#[test]
 fn lists_give_way_before_what_operators_did_even_if_their_changes_are_few() {
     let (mut database, key) = (database(), service("g@@a"));
     let large = |time_ms: u64| Look::of(&with_metadata(&[("a", &time_ms.to_string().repeat(500))]));

@@ -169,6 +169,9 @@ impl Database {
         if let Some(latest_ms) = latest_ms.filter(|_| choice != Choice::Routine) {
             self.marks.entries_from_ms = self.marks.entries_from_ms.max(latest_ms + 1);
         }
+        if !removed.is_empty() {
+            self.cache.copies.hosts.take();
+        }
         let next = match removed.iter().max().filter(|_| removed.len() as i64 == STEP_ENTRIES) {
             Some(&(done_id, _)) => Sweep::Entries { choice, done_id, last_id },
             None => Sweep::Lists(if kind.is_some() { i64::MAX } else { 0 }),
@@ -195,7 +198,7 @@ impl Database {
         let sql = "DELETE FROM subjects WHERE NOT EXISTS (SELECT 1 FROM entries WHERE subject = subjects.id)";
         if self.run(sql, [])? > 0 {
             // SQLite may give a later subject the id of a removed one.
-            self.cache.names.take();
+            self.cache.copies.names.take();
         }
         Ok(None)
     }

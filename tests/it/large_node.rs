@@ -80,6 +80,26 @@ fn configurations_are_found_by_name_whenever_they_were_published() {
 }
 
 #[test]
+fn the_pages_of_sorted_services_follow_each_other() {
+    let server = Server::start(&["--durability", "off"]);
+    let group = |number: &u32| number % 3;
+    for number in 100..220 {
+        server.register(&format!("G{}@@s{number}", group(&number)), "127.0.0.2", 80, LASTING);
+    }
+    let by_name: Vec<u32> = (100..220).collect();
+    let mut by_group = by_name.clone();
+    by_group.sort_by_key(group);
+    for (column, expected) in [("name", by_name), ("group", by_group.clone()), ("subscribers", by_group)] {
+        let shown = |sign: &str| {
+            let html = [1, 2, 9].map(|at| page(&server, &format!("/services?sort={sign}{column}&page={at}"))).concat();
+            html.split("\">s").filter_map(|rest| rest.split_once("</a>")?.0.parse().ok()).collect::<Vec<u32>>()
+        };
+        assert_eq!(shown(""), expected, "{column}");
+        assert!(shown("-").iter().eq(expected.iter().rev()), "{column}");
+    }
+}
+
+#[test]
 fn the_inventory_refuses_an_answer_that_is_too_large() {
     let server = Server::start(&["--durability", "off"]);
     // JSON takes six bytes for each of these characters.

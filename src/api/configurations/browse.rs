@@ -1,11 +1,12 @@
 //! The use cases that only the console needs. They tell people what this node has, even where it is in doubt, because an
 //! operator needs that to repair a damage.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
+use itertools::Itertools;
+
 use super::search::{Found, Query, search};
-use super::{check_readable, may};
+use super::{check_readable, may, reads_all};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names, is_for_secrets, matches};
 use crate::error::Result;
@@ -36,22 +37,21 @@ pub(crate) type Pair = [Option<Found>; 2];
 /// Pairs the configurations of two namespaces. A name that the caller may read in only one of them is left out, and the
 /// number of such names is returned too. This is slow work.
 pub(crate) fn compare(app: &App, admitted: &Admitted, namespaces: [&str; 2]) -> Result<(Vec<Pair>, usize)> {
-    let list = |namespace: &str| search(app, admitted, &Query { tenant: namespace.into(), ..Query::default() });
-    let (here, there) = (list(namespaces[0])?, list(namespaces[1])?);
-    let mut twins: HashMap<_, _> = there.iter().map(|one| ((one.0.group(), one.0.data_id()), one)).collect();
-    let mut pairs = Vec::new();
-    for one in &here {
-        pairs.push([Some(one.clone()), twins.remove(&(one.0.group(), one.0.data_id())).cloned()]);
+    fn name((key, _): &Found) -> Option<&str> {
+        Some(key.as_str().split_once('/')?.1)
     }
-    let lonely = there.iter().filter(|(key, _)| twins.contains_key(&(key.group(), key.data_id())));
-    pairs.extend(lonely.map(|one| [None, Some(one.clone())]));
-    let may_read_in = |namespace: &str, key: &Key| {
-        Key::new(namespace, key.group(), key.data_id()).is_ok_and(|twin| may(app, admitted, Action::Read, &twin))
+    let list = |namespace: &str| search(app, admitted, &Query { tenant: namespace.into(), ..Query::default() });
+    let joined = list(namespaces[0])?.into_iter().merge_join_by(list(namespaces[1])?, |a, b| name(a).cmp(&name(b)));
+    let mut pairs: Vec<Pair> = joined.map(|pair| pair.left_and_right().into()).collect();
+    let [here, there] = namespaces.map(|namespace| (namespace, reads_all(app, admitted, namespace)));
+    let may_read_in = |(namespace, reads_all): (&str, bool), key: &Key| {
+        let twin = || Key::new(namespace, key.group(), key.data_id());
+        reads_all || twin().is_ok_and(|twin| may(app, admitted, Action::Read, &twin))
     };
     let total = pairs.len();
     pairs.retain(|pair| match pair {
-        [Some((key, _)), None] => may_read_in(namespaces[1], key),
-        [None, Some((key, _))] => may_read_in(namespaces[0], key),
+        [Some((key, _)), None] => may_read_in(there, key),
+        [None, Some((key, _))] => may_read_in(here, key),
         _ => true,
     });
     let left_out = total - pairs.len();

@@ -5,7 +5,6 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use crate::api::App;
-use crate::model::ServiceKey;
 use crate::registry::{Counts, Service};
 
 /// A service with the numbers of its instances at one moment.
@@ -30,11 +29,6 @@ impl ServiceSummary {
     pub(crate) fn of(service: Arc<Service>) -> Self {
         let counts = service.counts();
         Self { trouble: trouble(&service, counts), counts, service }
-    }
-
-    /// Stands in for a service that the registry has removed because it was empty.
-    pub(crate) fn of_absent(key: &ServiceKey) -> Self {
-        Self::of(Arc::new(Service::new(key.clone())))
     }
 }
 

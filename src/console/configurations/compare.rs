@@ -67,7 +67,7 @@ pub(super) fn draw(view: &View) -> Content {
         Err(error) => return refusal(view, &error),
     };
     let part = Part::new(params.optional("dataId", ""));
-    pairs.retain(|pair| pair.iter().flatten().any(|(key, _)| part.is_in(key.data_id())));
+    pairs.retain(|pair| part.matches_all() || pair.iter().flatten().any(|(key, _)| part.is_in(key.data_id())));
     let may_clone = |other: &&str| transfer::targets(view).iter().any(|(id, _)| id == other);
     let fields = html! {
         select name="with" aria-label=(own.compare_with) {
