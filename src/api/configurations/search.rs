@@ -41,9 +41,11 @@ pub(crate) struct Query {
     pub(crate) kinds: String,
     /// What the filter of the console asks of the data id.
     pub(crate) id_part: Part,
-    /// A further test of the names and details. It runs under a lock, so it must be quick.
-    pub(crate) test: Option<Box<dyn Fn(&Key, &Content) -> bool + Send>>,
+    pub(crate) test: Option<Test>,
 }
+
+/// A further test of the names and details. It runs under a lock, so it must be quick.
+type Test = Box<dyn Fn(&Key, &Content) -> bool + Send>;
 
 /// The configurations that a search has found.
 pub(crate) enum Hits<'a> {

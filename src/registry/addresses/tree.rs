@@ -1,5 +1,7 @@
 //! Keeps instances in the order of their hosts and ports.
 
+#![allow(clippy::mutable_key_type, reason = "a slot is ordered by its place in memory, and not by its content")]
+
 use core::fmt::NumBuffer;
 use core::net::{IpAddr, Ipv4Addr};
 use std::cmp::Ordering;
