@@ -228,7 +228,7 @@ async fn restore(node: &Arc<impl Node>, journal: &Journal) {
         let (states, migration) = memos::read(stored, now.unstable_ms);
         journal.record(Vec::new(), migration);
         let reports = journal.take_reports();
-        let mut board = Board { states, ..Board::default() };
+        let mut board = Board::with(states);
         board.resume(node.registry(), &reports, node.downtime_ms(), now);
         let entries = board.look(node.registry(), reports, now);
         publish(&journal, &mut board, entries);

@@ -24,6 +24,8 @@ const MAX_STATES: usize = 40_000;
 const MAX_COMPARED: usize = 2_000;
 /// One look stores this many states at rest, unless too many wait. A start makes up for what is not stored.
 const MAX_STORED: usize = 100;
+/// A look visits the states at rest only this often in ms, to forget those that nobody needs.
+const SWEEP_MS: u64 = 60_000;
 /// A write-off outlasts the week, because a member that was away takes the service for usable until its return.
 const WRITE_OFF_MS: u64 = 4 * WEEK_MS;
 
@@ -32,6 +34,10 @@ pub(super) struct Board {
     pub(super) states: HashMap<ServiceKey, Box<State>>,
     /// The services whose memos are outdated.
     pub(super) changed: HashSet<ServiceKey>,
+    /// Further outdated memos, of states at rest that wait for their turn. In this order, they share pages of the journal.
+    deferred: BTreeSet<ServiceKey>,
+    /// When a look has last visited all states, in Unix ms.
+    swept_ms: u64,
     /// The services whose states may not be at rest. Nobody has to look at the others for an incident.
     pub(super) restless: HashSet<ServiceKey>,
     pub(super) mutes: Mutes,
@@ -55,9 +61,13 @@ fn essence(state: &State) -> impl PartialEq + use<> {
 }
 
 impl Board {
+    pub(super) fn with(states: HashMap<ServiceKey, Box<State>>) -> Self {
+        Self { states, ..Self::default() }
+    }
+
     /// Whether the next look has anything to do.
     pub(super) fn is_busy(&self) -> bool {
-        !self.changed.is_empty() || !self.restless.is_empty()
+        !self.changed.is_empty() || !self.deferred.is_empty() || !self.restless.is_empty()
     }
 
     fn not_at_rest(&self) -> impl Iterator<Item = (&ServiceKey, &State)> {
@@ -155,9 +165,10 @@ impl Board {
         for (key, report) in reports {
             self.note(registry, &key, report, now, &mut entries);
         }
-        let mut states = std::mem::take(&mut self.states);
+        let (mut states, mut restless) = (std::mem::take(&mut self.states), std::mem::take(&mut self.restless));
         let mut surplus = states.len().saturating_sub(MAX_STATES / 2);
-        states.retain(|key, state| {
+        let visits_all = surplus > 0 || now.ms.abs_diff(self.swept_ms) >= SWEEP_MS;
+        let mut is_kept = |key: &ServiceKey, state: &mut Box<State>| {
             if !state.is_at_rest() || self.changed.contains(key) {
                 let before = essence(state);
                 state.minimum = minimum(registry, key);
@@ -177,29 +188,46 @@ impl Board {
             surplus = surplus.saturating_sub(1);
             self.changed.extend(state.counted_ms.or(state.written_off_ms).map(|_| key.clone()));
             false
-        });
-        self.restless.retain(|key| states.get(key).is_some_and(|state| !state.is_at_rest()));
-        self.restless.shrink_to(fitting_capacity(self.restless.len(), self.restless.capacity()));
-        self.states = states;
+        };
+        if visits_all {
+            states.retain(is_kept);
+            self.swept_ms = now.ms;
+        } else {
+            for key in &restless {
+                if states.get_mut(key).is_some_and(|state| !is_kept(key, state)) {
+                    states.remove(key);
+                }
+            }
+        }
+        restless.retain(|key| states.get(key).is_some_and(|state| !state.is_at_rest()));
+        restless.shrink_to(fitting_capacity(restless.len(), restless.capacity()));
+        (self.states, self.restless) = (states, restless);
         entries
     }
 
     /// Returns the memos to write with the `entries`. States at rest only get one while there is `room` for all states.
     pub(super) fn take_memos(&mut self, entries: &[Entry], room: usize, now_ms: u64) -> Vec<Memo> {
         let told: HashSet<_> = entries.iter().filter_map(|entry| entry.subject.service()).collect();
-        let limit = if self.changed.len() > MAX_STATES { usize::MAX } else { MAX_STORED };
+        let limit = if self.changed.len() + self.deferred.len() > MAX_STATES { usize::MAX } else { MAX_STORED };
+        self.changed.extend(std::iter::from_fn(|| self.deferred.pop_first()).take(limit));
         let mut memos = Vec::new();
         self.changed.retain(|key| {
             let state = self.states.get(key).map(Box::as_ref);
             let is_urgent = state.is_some_and(|state| !state.is_at_rest() || state.written_off_ms.is_some());
-            let is_surplus = !is_urgent && memos.len() >= limit;
-            if !told.contains(key) && (is_surplus || state.is_some_and(|state| state.is_fleeting(now_ms))) {
+            let may_wait = !told.contains(key);
+            if may_wait && !is_urgent && memos.len() >= limit {
+                self.deferred.insert(key.clone());
+                return false;
+            }
+            self.deferred.remove(key);
+            if may_wait && state.is_some_and(|state| state.is_fleeting(now_ms)) {
                 return true;
             }
             memos.push(memos::of(key, state.filter(|_| is_urgent || self.states.len() <= room)));
             self.states.get_mut(key).into_iter().for_each(|state| state.flux_ms = None);
             false
         });
+        self.changed.shrink_to(fitting_capacity(self.changed.len(), self.changed.capacity()));
         memos
     }
 
@@ -298,5 +326,37 @@ impl Board {
 
     pub(super) fn incidents(&self, now: Now) -> Vec<Incident> {
         self.not_at_rest().filter_map(|(key, state)| state.incident(key, now)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_new_services_get_their_memos_in_turn_and_a_loss_gets_its_own_at_once() {
+        let (mut board, registry, mut stored) = (Board::default(), Registry::default(), Vec::new());
+        let step = |number: usize, before: usize, ms: u64| {
+            let mut swing = Swing { at_ms: ms, ..Swing::new(before) };
+            swing.step(before == 0, true, ms);
+            (ServiceKey::new("public", &format!("G@@{number:03}")), Report::Swing(swing))
+        };
+        let mut look = |board: &mut Board, ms: u64, reports| {
+            let (outage_ms, unstable_ms, reduced_ms) = (30_000, 300_000, 120_000);
+            let now = Now { ms, is_settled: true, is_apart: false, patience_ms: 0, outage_ms, unstable_ms, reduced_ms };
+            let entries = board.look(&registry, reports, now);
+            let keys: Vec<_> = board.take_memos(&entries, MAX_STATES, ms).into_iter().map(|memo| memo.key).collect();
+            stored.extend(keys.clone());
+            keys
+        };
+        assert_eq!(look(&mut board, WEEK_MS, (0..450).map(|number| step(number, 0, WEEK_MS)).collect()).len(), 100);
+        let last = (0..450).rfind(|number| board.deferred.contains(&step(*number, 0, 0).0)).unwrap();
+        let keys = look(&mut board, WEEK_MS + 5_000, vec![step(last, 1, WEEK_MS + 5_000)]);
+        assert!(keys.iter().any(|key| key.contains(&format!("G@@{last:03}"))), "{keys:?}");
+        for number in 1..=3 {
+            assert!(look(&mut board, WEEK_MS + 5_000 + 500 * number, Vec::new()).len() <= MAX_STORED + 1);
+        }
+        assert!(board.deferred.is_empty() && board.changed.is_empty());
+        assert_eq!(HashSet::from_iter(stored).len(), 450);
     }
 }

@@ -133,7 +133,7 @@ impl Node {
                 (self.feed, self.is_halted) = Default::default();
                 [self.started_s, self.unsettled_s] = [self.seconds; 2];
                 let (states, _) = memos::read([self.memos.clone().into_iter().collect(), vec![], vec![], vec![]], 0);
-                self.board = Board { states, ..Board::default() };
+                self.board = Board::with(states);
                 self.board.resume(&self.registry, &[], self.seconds.saturating_sub(self.alive_s) * 1_000, self.now());
                 self.registry.begin(now.ms);
             }
