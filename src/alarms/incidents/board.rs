@@ -24,6 +24,8 @@ const MAX_STATES: usize = 40_000;
 const MAX_COMPARED: usize = 2_000;
 /// One look stores this many states at rest, unless too many wait. A start makes up for what is not stored.
 const MAX_STORED: usize = 100;
+/// Once changes have ceased, it stores this many of those that wait, because the journal then needs fewer commits.
+const MAX_CAUGHT_UP: usize = 2_000;
 /// A look visits the states at rest only this often in ms, to forget those that nobody needs.
 const SWEEP_MS: u64 = 60_000;
 /// A write-off outlasts the week, because a member that was away takes the service for usable until its return.
@@ -208,7 +210,11 @@ impl Board {
     /// Returns the memos to write with the `entries`. States at rest only get one while there is `room` for all states.
     pub(super) fn take_memos(&mut self, entries: &[Entry], room: usize, now_ms: u64) -> Vec<Memo> {
         let told: HashSet<_> = entries.iter().filter_map(|entry| entry.subject.service()).collect();
-        let limit = if self.changed.len() + self.deferred.len() > MAX_STATES { usize::MAX } else { MAX_STORED };
+        let limit = match self.changed.len() {
+            count if count + self.deferred.len() > MAX_STATES => usize::MAX,
+            0 => MAX_CAUGHT_UP,
+            _ => MAX_STORED,
+        };
         self.changed.extend(std::iter::from_fn(|| self.deferred.pop_first()).take(limit));
         let mut memos = Vec::new();
         self.changed.retain(|key| {
@@ -353,9 +359,8 @@ mod tests {
         let last = (0..450).rfind(|number| board.deferred.contains(&step(*number, 0, 0).0)).unwrap();
         let keys = look(&mut board, WEEK_MS + 5_000, vec![step(last, 1, WEEK_MS + 5_000)]);
         assert!(keys.iter().any(|key| key.contains(&format!("G@@{last:03}"))), "{keys:?}");
-        for number in 1..=3 {
-            assert!(look(&mut board, WEEK_MS + 5_000 + 500 * number, Vec::new()).len() <= MAX_STORED + 1);
-        }
+        assert!(keys.len() <= MAX_STORED + 1);
+        look(&mut board, WEEK_MS + 5_500, Vec::new());
         assert!(board.deferred.is_empty() && board.changed.is_empty());
         assert_eq!(HashSet::from_iter(stored).len(), 450);
     }
