@@ -24,9 +24,10 @@ const MAX_STATES: usize = 40_000;
 const MAX_COMPARED: usize = 2_000;
 /// One look stores this many states at rest, unless too many wait. A start makes up for what is not stored.
 const MAX_STORED: usize = 100;
-/// Once changes have ceased, it stores this many of those that wait, because the journal then needs fewer commits.
+/// A look that finds no new change stores this many deferred states instead, so that the journal needs fewer commits.
 const MAX_CAUGHT_UP: usize = 2_000;
-/// A look visits the states at rest only this often in ms, to forget those that nobody needs.
+/// At this interval in ms, a look visits all states, to forget those that nobody needs. The looks in between only visit
+/// the restless ones, unless there are too many states.
 const SWEEP_MS: u64 = 60_000;
 /// A write-off outlasts the week, because a member that was away takes the service for usable until its return.
 const WRITE_OFF_MS: u64 = 4 * WEEK_MS;
@@ -34,9 +35,10 @@ const WRITE_OFF_MS: u64 = 4 * WEEK_MS;
 #[derive(Default)]
 pub(super) struct Board {
     pub(super) states: HashMap<ServiceKey, Box<State>>,
-    /// The services whose memos are outdated.
+    /// The services whose memos are outdated, except for the deferred ones.
     pub(super) changed: HashSet<ServiceKey>,
-    /// Further outdated memos, of states at rest that wait for their turn. In this order, they share pages of the journal.
+    /// The services at rest whose memos are outdated, but were beyond the limit of a look. They are stored in the order
+    /// of their keys, so that one look changes few pages of the journal.
     deferred: BTreeSet<ServiceKey>,
     /// When a look has last visited all states, in Unix ms.
     swept_ms: u64,
@@ -170,6 +172,7 @@ impl Board {
         let (mut states, mut restless) = (std::mem::take(&mut self.states), std::mem::take(&mut self.restless));
         let mut surplus = states.len().saturating_sub(MAX_STATES / 2);
         let visits_all = surplus > 0 || now.ms.abs_diff(self.swept_ms) >= SWEEP_MS;
+        // Lets time pass for one state, and says whether the board still needs it.
         let mut is_kept = |key: &ServiceKey, state: &mut Box<State>| {
             if !state.is_at_rest() || self.changed.contains(key) {
                 let before = essence(state);
@@ -220,6 +223,7 @@ impl Board {
         self.changed.retain(|key| {
             let state = self.states.get(key).map(Box::as_ref);
             let is_urgent = state.is_some_and(|state| !state.is_at_rest() || state.written_off_ms.is_some());
+            // A service with a journal entry gets its memo together with that entry.
             let may_wait = !told.contains(key);
             if may_wait && !is_urgent && memos.len() >= limit {
                 self.deferred.insert(key.clone());
