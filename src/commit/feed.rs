@@ -6,7 +6,8 @@
 //! Changes that clients and health checks cause by themselves are *routine*. They can come faster than the journal could
 //! be written, so they have a budget. When it is used up, the routine changes of a service are left out until that
 //! service has calmed down. The journal notes a gap, and later *mends* it with the present list. If too many services
-//! are left out, or too many notes wait, the gap covers everything.
+//! are left out, or too many notes wait, the gap covers everything. Mending uses the budget too, but may borrow enough to
+//! read all lists once. So the gaps of a single flood end within seconds, and the work of many floods stays bounded.
 //!
 //! The committer holds the lock from reading the clock until its notes are in the queue. So whoever takes the notes has
 //! all changes up to that moment.
@@ -43,6 +44,10 @@ const MAX_LEFT_OUT: usize = 10_000;
 const CALM_MS: u64 = 2_000;
 /// A service has calmed down if it had at most this many changes since the last look.
 const CALM_CHANGES: i64 = 100;
+/// The journal mends about this many rows at a time, so that its readers get their turn in between.
+const MEND_ROWS: i64 = 20_000;
+/// Mending a list costs this many rows besides its instances.
+const LIST_ROWS: i64 = 2;
 
 /// One change that has taken effect.
 pub(crate) struct Note {
@@ -104,6 +109,8 @@ struct State {
     /// How much of the [`BURST`] was used at `budget_ms`.
     used: i64,
     budget_ms: u64,
+    /// The rows that were mended beyond the budget. They are paid back while none of the [`BURST`] is used.
+    borrowed: i64,
     /// The services that have a gap, by their numbers, with the count of their changes since `looked_ms`.
     left_out: HashMap<u64, (ServiceKey, i64), foldhash::fast::RandomState>,
     /// The gap of all services: its beginning in Unix ms, its cause, and the count of changes since `looked_ms`.
@@ -160,10 +167,8 @@ impl Feed {
         let erased = std::mem::take(&mut state.erased);
         let mut taken =
             Taken { notes: std::mem::take(&mut state.notes), until_ms, gap, mend: Vec::new(), mend_all: false, erased };
-        let passed_ms = state.looked_ms.abs_diff(until_ms);
-        if has_room && passed_ms >= CALM_MS {
-            state.looked_ms = until_ms;
-            state.end_gaps(registry, passed_ms, &mut taken);
+        if has_room {
+            state.end_gaps(registry, &mut taken);
         }
         taken
     }
@@ -208,7 +213,9 @@ impl Feed {
 impl State {
     fn refill(&mut self, now_ms: u64) {
         let passed_ms = now_ms.saturating_sub(self.budget_ms).min(u32::MAX.into()) as i64;
-        self.used = (self.used - passed_ms * PER_MS).max(0);
+        let surplus = passed_ms * PER_MS - self.used;
+        self.used = (-surplus).max(0);
+        self.borrowed = (self.borrowed - surplus.max(0)).max(0);
         self.budget_ms = now_ms;
     }
 
@@ -217,22 +224,37 @@ impl State {
         self.left_out.clear();
     }
 
-    /// Reading lists uses the budget too, so the journal's work stays bounded however often gaps begin and end.
-    fn end_gaps(&mut self, registry: &Registry, passed_ms: u64, taken: &mut Taken) {
+    /// Ends the gaps of what has calmed down, if it is time for a look.
+    fn end_gaps(&mut self, registry: &Registry, taken: &mut Taken) {
+        let passed_ms = self.looked_ms.abs_diff(taken.until_ms);
+        if passed_ms < CALM_MS {
+            return;
+        }
         if let Some((_, _, changes)) = &mut self.gap {
             taken.mend_all = std::mem::take(changes) <= passed_ms as i64 * PER_MS && self.used <= BURST / 2;
             self.gap.take_if(|_| taken.mend_all);
         }
-        let mut used = self.used;
+        let all_rows = registry.instance_count() as i64 + LIST_ROWS * MAX_LEFT_OUT as i64;
+        let mut mended = 0;
         self.left_out.retain(|_, (key, changes)| {
-            let is_mended = std::mem::take(changes) <= CALM_CHANGES && used <= BURST / 2;
+            let is_mended = mended < MEND_ROWS && *changes <= CALM_CHANGES && self.used <= BURST / 2;
             if is_mended {
-                used += 2 + registry.find_service(key).map_or(0, |service| service.len() as i64).min(BURST / 4);
+                let rows = LIST_ROWS + registry.find_service(key).map_or(0, |service| service.len() as i64);
+                if self.borrowed + rows <= all_rows {
+                    self.borrowed += rows;
+                } else {
+                    self.used += rows.min(BURST / 4);
+                }
+                mended += rows;
                 taken.mend.push(key.clone());
             }
             !is_mended
         });
-        self.used = used;
+        // After a full portion, the next call goes on with the same look.
+        if mended < MEND_ROWS {
+            self.left_out.values_mut().for_each(|(_, changes)| *changes = 0);
+            self.looked_ms = taken.until_ms;
+        }
     }
 }
 
@@ -405,7 +427,40 @@ impl Recorder<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::fixtures::service;
+    use crate::model::Instance;
+    use crate::model::fixtures::{instance_row, key, service};
+
+    /// Returns the rows that the journal mends in each tick, after a flood in all services has ended at `from_ms`.
+    fn mending(state: &mut State, registry: &Registry, from_ms: u64) -> Vec<i64> {
+        let gaps = registry.services().into_iter().map(|service| (service.number(), (service.key().clone(), 0)));
+        state.refill(from_ms);
+        (state.left_out, state.used) = (gaps.collect(), BURST);
+        let ticks = (from_ms..).step_by(200).map_while(|until_ms| {
+            if state.left_out.is_empty() {
+                return None;
+            }
+            let (notes, mend, erased) = Default::default();
+            let mut taken = Taken { notes, until_ms, gap: None, mend, mend_all: false, erased };
+            state.refill(until_ms);
+            state.end_gaps(registry, &mut taken);
+            Some(taken.mend.len() as i64 * (LIST_ROWS + 10))
+        });
+        ticks.collect()
+    }
+
+    #[test]
+    fn the_gaps_of_one_flood_end_within_seconds_and_those_of_the_next_at_the_rate_of_the_budget() {
+        let (registry, mut state) = (Registry::default(), State::default());
+        for number in 0..50_000 {
+            let key = key(&format!("g@@{}", number / 10), &format!("10.0.0.{}", number % 10));
+            registry.apply(instance_row(key, Instance::default()), 0, false);
+        }
+        let first = mending(&mut state, &registry, 0);
+        assert!(first.len() * 200 < 8_000 && first.iter().all(|rows| *rows < MEND_ROWS + 12), "{first:?}");
+        assert_eq!(first.iter().sum::<i64>(), 60_000);
+        assert!(mending(&mut state, &registry, 10_000).len() * 200 > 45_000);
+        assert!(mending(&mut state, &registry, 200_000).len() * 200 < 8_000, "the calm time has paid back");
+    }
 
     #[test]
     fn only_routine_changes_beyond_their_rate_are_a_rush() {
