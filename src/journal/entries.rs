@@ -311,7 +311,7 @@ impl Database {
         let sql = "SELECT entries.id FROM subjects CROSS JOIN entries ON subject = subjects.id \
             WHERE (namespace, name, group_name, kind) = (?, ?, ?, ?) ORDER BY time_ms DESC LIMIT ?";
         let ids: Vec<i64> = self.all(sql, params![namespace, name, group, kind.word(), limit], |row| row.get(0))?;
-        ids.into_iter().filter_map(|id| self.entry(id).transpose()).collect()
+        self.entries(&ids)
     }
 
     /// Finds the entries that pass `filter` and are `visible`.
@@ -357,9 +357,7 @@ impl Database {
             ids.truncate(filter.size);
             page.next = ids.last().copied();
         }
-        for id in ids {
-            page.entries.extend(self.entry(id)?);
-        }
+        page.entries = self.entries(&ids)?;
         for entry in &mut page.entries {
             entry.hints.suspects.retain(|suspect| visible(&suspect.change.subject));
             entry.hints.near.take_if(|near| !visible(near));
@@ -369,6 +367,18 @@ impl Database {
 
     fn entry(&self, id: i64) -> Result<Option<Entry>> {
         self.first(&format!("{ENTRY} WHERE id = ?"), [id], entry)
+    }
+
+    /// Returns the entries in the order of the `ids`. One statement reads all, because each locks the file anew.
+    fn entries(&self, ids: &[i64]) -> Result<Vec<Entry>> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut statement = self.connection()?.prepare(&format!("{ENTRY} WHERE id IN ({})", ids.iter().format(",")))?;
+        let mut entries: Vec<_> = statement.query_map([], entry)?.try_collect()?;
+        let places: foldhash::HashMap<_, _> = ids.iter().zip(0..).collect();
+        entries.sort_by_cached_key(|entry| places.get(&entry.id).copied());
+        Ok(entries)
     }
 
     /// Returns the position that a page lies before. If the entry `before` has been removed, the one that was written
