@@ -11,7 +11,8 @@
 
 pub(crate) mod clients;
 pub(crate) mod machines;
-pub(crate) mod report;
+pub(crate) mod ranking;
+mod report;
 pub(crate) mod users;
 
 use std::collections::HashMap;
@@ -36,6 +37,7 @@ use crate::model::ServiceKey;
 use crate::model::check::FailedCheck;
 use crate::model::configuration::Key;
 use crate::model::member::State;
+use crate::registry::digest;
 use crate::wire::json;
 use crate::wire::push::Subscriber;
 use clients::Connection;
@@ -92,12 +94,12 @@ impl Survey {
         self.subscriber_counts.get(&key.name).copied().unwrap_or_default().saturating_add(app.push.count_of(key))
     }
 
-    /// Returns the same for all services of that `namespace`, by their grouped names.
-    pub(crate) fn subscriber_counts(&self, app: &App, namespace: &str) -> foldhash::HashMap<Arc<str>, usize> {
-        let own = app.push.counts().into_iter().filter(|(key, _)| *key.namespace == *namespace);
-        let mut counts = foldhash::HashMap::from_iter(self.subscriber_counts.clone());
-        for (key, count) in own {
-            let sum = counts.entry(key.name).or_default();
+    /// Returns the same for all services of that `namespace`, by their [numbers](crate::registry::Service::number).
+    pub(crate) fn subscriber_counts(&self, app: &App, namespace: &str) -> foldhash::HashMap<u64, usize> {
+        let of_peers = self.subscriber_counts.iter().map(|(name, count)| (ServiceKey::new(namespace, name), *count));
+        let mut counts = foldhash::HashMap::<_, usize>::default();
+        for (key, count) in of_peers.chain(app.push.counts()) {
+            let sum = counts.entry(digest::of_service(&key)).or_default();
             *sum = sum.saturating_add(count);
         }
         counts

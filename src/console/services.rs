@@ -31,6 +31,8 @@ struct Line {
     service: Arc<Service>,
     /// The place of its incident among all, the most urgent first, and its form.
     incident: Option<(usize, Form)>,
+    /// The place of a service that is not urgent, in the order of names. It is cheaper to compare than the name.
+    place: Option<usize>,
 }
 
 /// The services of the namespace whose names pass the filters.
@@ -62,14 +64,14 @@ impl Named {
             if fits(&one.service.name) {
                 absent += usize::from(service.is_none());
                 let service = service.unwrap_or_else(|| Arc::new(Service::new(one.service.clone())));
-                urgent.push(Line { service, incident: Some((at, one.form)) });
+                urgent.push(Line { service, incident: Some((at, one.form)), place: None });
             }
         }
         let listed: HashSet<_> = incidents.iter().map(|one| &one.service).collect();
         let unwell =
             api::services::namespaces(&view.app, Some(&view.namespace)).into_iter().flat_map(|one| one.unwell());
         let unwell = unwell.filter(|service| !listed.contains(service.key()) && fits(&service.key().name));
-        urgent.extend(unwell.map(|service| Line { service, incident: None }));
+        urgent.extend(unwell.map(|service| Line { service, incident: None, place: None }));
         let trouble = |line: &Line| ServiceSummary::of(line.service.clone()).trouble;
         urgent.sort_by_cached_key(|line| (line.incident.map_or(usize::MAX, |(place, _)| place), trouble(line)));
         let (all, populated) = (present.len() + absent, present.clone().populated().len());
@@ -85,13 +87,13 @@ impl Named {
     /// Returns the first `limit` services in a state: the urgent ones, and then the others in the order of their names.
     fn first(self, state: &StateFilter, limit: usize) -> Vec<Line> {
         let Self { present, urgent: mut lines, .. } = self;
-        let urgent: HashSet<_> = lines.iter().map(|line| line.service.key()).collect();
+        let urgent: foldhash::HashSet<_> = lines.iter().map(|line| line.service.number()).collect();
         let is_calm =
-            |service: &Service| (state.includes)(false, service.is_empty()) && !urgent.contains(service.key());
+            |service: &Service| (state.includes)(false, service.is_empty()) && !urgent.contains(&service.number());
         let has_calm = [false, true].into_iter().any(|is_empty| (state.includes)(false, is_empty));
         let calm = present.page_of(0..if has_calm { limit } else { 0 }, is_calm);
         lines.retain(|line| (state.includes)(true, line.service.is_empty()));
-        lines.extend(calm.into_iter().map(|service| Line { service, incident: None }));
+        lines.extend(calm.into_iter().zip(0..).map(|(service, at)| Line { service, incident: None, place: Some(at) }));
         lines
     }
 }
@@ -168,7 +170,10 @@ const STATES: [StateFilter; 4] = [
 fn sorted(view: &View, mut lines: Vec<Line>, sorting: &Sorting) -> Vec<Line> {
     fn by<K: Ord>(lines: Vec<Line>, (count, is_descending): (usize, bool), value: impl Fn(&Service) -> K) -> Vec<Line> {
         let order = |(a, one): &(K, Line), (b, other): &(K, Line)| {
-            let order = a.cmp(b).then_with(|| one.service.key().name.cmp(&other.service.key().name));
+            let order = a.cmp(b).then_with(|| match (one.place, other.place) {
+                (Some(one), Some(other)) => one.cmp(&other),
+                _ => one.service.key().name.cmp(&other.service.key().name),
+            });
             if is_descending { order.reverse() } else { order }
         };
         let valued = lines.into_iter().map(|line| (value(&line.service), line));
@@ -185,7 +190,7 @@ fn sorted(view: &View, mut lines: Vec<Line>, sorting: &Sorting) -> Vec<Line> {
         "clusters" => by(lines, wanted, Service::cluster_count),
         "subscribers" => {
             let counts = view.survey.subscriber_counts(&view.app, &view.namespace);
-            by(lines, wanted, |service| counts.get(&service.key().name))
+            by(lines, wanted, |service| counts.get(&service.number()))
         }
         // The column shows how long ago the last change was, so the latest change is the smallest value.
         "changed" => by(lines, wanted, |service| u64::MAX - service.changed_ms()),
@@ -207,7 +212,7 @@ fn services_table(view: &View, sorting: &Sorting, services: &[Line]) -> Markup {
     table(heads, html! { @for service in services { (row(view, service)) } })
 }
 
-fn row(view: &View, Line { service, incident }: &Line) -> Markup {
+fn row(view: &View, Line { service, incident, .. }: &Line) -> Markup {
     let summary = &ServiceSummary::of(service.clone());
     let class = if incident.is_some() { Severity::Bad.class() } else { row_class(summary) };
     let part = if incident.is_some() && summary.counts.instances == 0 { "timeline" } else { "" };

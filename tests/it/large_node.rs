@@ -128,3 +128,26 @@ async fn a_crowded_machine_says_what_its_row_leaves_out_and_shows_what_is_sought
     assert!(page(&server, "/clients?filter=stock-52").contains("<li>stock-52"));
     assert!(page(&server, "/clients?ip=127.0.0.1&size=100").contains("stock-52"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pages_of_a_crowded_machine_follow_each_other() {
+    let (server, port) = Server::with_grpc(&[], "");
+    let (mut clients, mut expected) = (Vec::new(), Vec::new());
+    for number in (100..170).rev() {
+        let mut client = Client::connect(port).await;
+        // The second subscription to the client's own service has no row of its own.
+        for (name, clusters) in [(number, ""), (number, "east"), (500 + number % 2, "")] {
+            let request = json!({"serviceName": format!("s{name}"), "subscribe": true, "clusters": clusters});
+            client.succeed("SubscribeServiceRequest", request).await;
+        }
+        expected.extend([number, 500 + number % 2]);
+        clients.push(client);
+    }
+    clients.push(Client::connect(port).await);
+    expected.sort_unstable();
+    let pages = [1, 2, 9].map(|at| page(&server, &format!("/clients?ip=127.0.0.1&page={at}")));
+    let shown = pages.iter().flat_map(|html| html.split("\"long\">s").filter_map(|rest| rest.get(..3)?.parse().ok()));
+    assert_eq!(shown.collect::<Vec<u32>>(), expected);
+    assert!(pages.iter().all(|html| html.contains(" of 141")), "the idle connection has the last row");
+    assert_eq!(server.fetch("/clients?ip=127.0.0.1&namespaceId=dev").status, 404, "it belongs to another namespace");
+}
