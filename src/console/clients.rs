@@ -190,21 +190,20 @@ pub(super) fn facts(view: &View, member: &str, client: &Connection) -> Markup {
     }
 }
 
-/// A row on the page of one machine: what is used and whether it is current, by which client, and the member that knows it.
+/// A row on the page of one machine: what is used, by which client, and the member that knows it.
 type UseRow<'a> = (Option<&'a (Used, bool)>, &'a User, &'a Arc<str>);
 
 fn order<'a>(&(used, user, _): &UseRow<'a>) -> impl Ord + use<'a> {
-    (used.is_none(), used.map(|(used, _)| used), &user.app, &user.agent, user.connection, used)
+    (used.is_none(), used, &user.app, &user.agent, user.connection)
 }
 
 fn one_machine(view: &View, host: &Host) -> Content {
     let words = view.words;
-    let (machines, left_out) = wanted(view).one(&view.app, &view.survey.machines);
+    let machines = wanted(view).one(&view.app, &view.survey.machines);
     let (mut all, mut unconnected) = (Vec::new(), Vec::new());
     for (member, user) in machines.values().flatten() {
         let rows = if user.connection.is_some() { &mut all } else { &mut unconnected };
-        // Of several subscriptions to one service, an outdated one is shown.
-        rows.extend(user.uses.iter().sorted().dedup_by(|a, b| a.0 == b.0).map(|used| (Some(used), user, member)));
+        rows.extend(user.uses.iter().sorted().dedup().map(|used| (Some(used), user, member)));
         if user.uses.is_empty() {
             rows.push((None, user, member));
         }
@@ -212,7 +211,7 @@ fn one_machine(view: &View, host: &Host) -> Content {
     // A client of Nacos 1.x asks the members in turn, and so is subscribed on several of them.
     all.extend(unconnected.into_iter().sorted_by_key(order).dedup_by(|a, b| order(a) == order(b)));
     let first = all.iter().k_smallest_by_key(needed_rows(view).min(all.len()), |row| order(row)).collect_vec();
-    let (shown, footer) = paginate_first(view, &first, all.len() + left_out);
+    let (shown, footer) = paginate_first(view, &first, all.len());
     let heads = html! {
         th { (words.client_use) } th { (words.used) } th { (words.state) } th { (words.application) } th { (words.connection) }
     };

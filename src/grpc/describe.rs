@@ -22,10 +22,6 @@ use crate::push::streams::ClientInfo;
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
 const MAX_NAME_CHARS: usize = 200;
 
-fn cut(name: &str) -> &str {
-    name.char_indices().nth(MAX_NAME_CHARS).and_then(|(end, _)| name.get(..end)).unwrap_or(name)
-}
-
 fn source(info: &ClientInfo) -> SocketAddr {
     SocketAddr::new(info.address.ip().to_canonical(), info.address.port())
 }
@@ -62,8 +58,8 @@ impl Connections for Grpc {
             Some(Connection {
                 address: source(info),
                 host: Some(Host::of_client(client.address(), info.address.ip())),
-                app: cut(info.app()).into(),
-                agent: cut(&info.agent).into(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
+                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 since_ms: client.since_ms,
                 instances: Excerpt::whole(instances),
                 subscriptions: Excerpt::whole(client.outbox.services()),
@@ -79,8 +75,8 @@ impl Connections for Grpc {
                 number: client.number,
                 address: source(info),
                 reported: client.address().to_canonical(),
-                app: cut(info.app()).into(),
-                agent: cut(&info.agent).into(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
+                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 labels: client.labels.get().cloned().unwrap_or_default(),
                 since_ms: client.since_ms,
                 silent_ms: client.silent_ms(now_ms),
@@ -94,17 +90,11 @@ impl Connections for Grpc {
             let Some(info) = client.outbox.client() else { continue };
             let uses_any = &|test: Test<'_>| {
                 client.outbox.any_service(|key| test(Use::Service(key)))
-                    || self.instances.holds_any(client.number, |key| test(Use::Instance(key)))
+                    || self.instances.any_service(client.number, |key| test(Use::Service(key)))
                     || client.listener().is_some_and(|listener| listener.any(|key| test(Use::Configuration(key))))
             };
             let host = &Host::of_client(client.address(), info.address.ip());
-            visit(&Glance {
-                host,
-                source: Some(source(info)),
-                app: cut(info.app()),
-                agent: cut(&info.agent),
-                uses_any,
-            });
+            visit(&Glance { host, source: Some(source(info)), app: info.app(), agent: &info.agent, uses_any });
         }
     }
 
@@ -140,8 +130,8 @@ impl Connections for Grpc {
             }
             users.push(User {
                 host,
-                app: cut(info.app()).into(),
-                agent: cut(&info.agent).into(),
+                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
+                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
                 connection: Some((source(info), client.since_ms)),
                 uses,
             });

@@ -87,10 +87,9 @@ fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     // Memory that is reserved and never written costs nothing, but growing would copy the answer again and again.
     out.reserve(services.iter().map(|service| service.len() * USUAL_BYTES).sum::<usize>().min(MAX_BYTES));
     for service in services {
-        // In these short loops, the processor waits for the memory of all instances at once.
-        black_box(service.any(|slot| slot.ip().starts_with('\0')));
         let slots = service.slots();
-        black_box(slots.iter().filter(|slot| slot.with(|known| known.healthy)).count());
+        // In this short loop, the processor waits for the memory of all instances at once.
+        black_box(slots.iter().filter(|slot| slot.ip().starts_with('1') & slot.with(|known| known.healthy)).count());
         for slot in slots {
             slot.with_for_clients(|instance| {
                 if out.len() > 1 {

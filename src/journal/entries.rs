@@ -73,8 +73,13 @@ pub(crate) struct Filter {
 impl Filter {
     /// Whether it asks for a kind, a namespace, a name or a user.
     fn narrows(&self) -> bool {
-        let has_text = [&self.namespace, &self.exact_name, &self.name, &self.user].iter().any(|text| text.is_some());
-        has_text || !self.kinds.is_empty() || !self.name_part.matches_all() || !self.user_part.matches_all()
+        !self.kinds.is_empty() || self.namespace.is_some() || self.asks_for_names()
+    }
+
+    /// Whether it asks for a name or a user.
+    pub(super) fn asks_for_names(&self) -> bool {
+        let has_text = [&self.exact_name, &self.name, &self.user].iter().any(|text| text.is_some());
+        has_text || !self.name_part.matches_all() || !self.user_part.matches_all()
     }
 }
 

@@ -3,6 +3,7 @@
 //! The first such search copies the kinds and names into memory, and later ones only add the subjects that are new.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use rusqlite::Result;
 
@@ -52,20 +53,27 @@ impl Names {
         let [part, exact_name, exact_user] =
             [&filter.name, &filter.exact_name, &filter.user].map(|text| text.as_deref().map(str::to_lowercase));
         let namespace = filter.namespace.as_ref().map(|name| self.namespaces.get(name));
-        let mut rest = self.texts.as_str();
-        let may_pass = |row: &&Row| {
-            let (name, user);
-            (name, rest) = rest.split_at(row.name_bytes as usize);
-            (user, rest) = rest.split_at(row.user_bytes as usize);
+        let mut end = 0;
+        let placed = self.rows.iter().map(|row| {
+            let start = end;
+            end += row.name_bytes as usize + row.user_bytes as usize;
+            (row, start..end)
+        });
+        let is_there = |(row, _): &(&Row, _)| {
             (filter.kinds.is_empty() || row.kind.is_some_and(|kind| filter.kinds.contains(&kind)))
                 && namespace.is_none_or(|number| number == Some(&row.namespace))
-                && exact_name.as_ref().is_none_or(|wanted| wanted == name)
+        };
+        let has_names = |(row, place): &(&Row, Range<usize>)| {
+            let texts = self.texts.get(place.clone()).and_then(|both| both.split_at_checked(row.name_bytes as usize));
+            let (name, user) = texts.unwrap_or_default();
+            exact_name.as_ref().is_none_or(|wanted| wanted == name)
                 && exact_user.as_ref().is_none_or(|wanted| wanted == user)
                 && part.as_ref().is_none_or(|part| name.contains(part))
                 && filter.name_part.is_in_lower(name)
                 && filter.user_part.is_in_lower(user)
         };
-        self.rows.iter().filter(may_pass).map(|row| row.id).collect()
+        let needs_names = filter.asks_for_names();
+        placed.filter(|one| is_there(one) && (!needs_names || has_names(one))).map(|(row, _)| row.id).collect()
     }
 }
 

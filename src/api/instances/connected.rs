@@ -137,9 +137,9 @@ impl Connected {
         self.keeper.lock().of(connection)
     }
 
-    /// Whether a connection holds an instance that passes `test`, which runs under a lock.
-    pub(crate) fn holds_any(&self, connection: u64, test: impl Fn(&InstanceKey) -> bool) -> bool {
-        self.keeper.lock().held_by(connection).any(test)
+    /// Whether a connection holds an instance in a service that passes `test`, which runs under a lock.
+    pub(crate) fn any_service(&self, connection: u64, test: impl Fn(&ServiceKey) -> bool) -> bool {
+        self.keeper.lock().services_of(connection).any(test)
     }
 
     /// Returns the connections that hold an instance in a service that passes `test`, which runs under a lock.

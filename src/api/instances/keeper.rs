@@ -253,12 +253,14 @@ impl Keeper {
 
     /// Returns the instances that a connection holds.
     pub(crate) fn of(&self, connection: u64) -> Vec<InstanceKey> {
-        self.held_by(connection).cloned().collect()
+        let held = self.connections.get(&connection).into_iter().flat_map(|open| open.services.values().flatten());
+        held.map(|(_, key)| key.clone()).collect()
     }
 
-    pub(super) fn held_by(&self, connection: u64) -> impl Iterator<Item = &InstanceKey> {
-        let held = self.connections.get(&connection).into_iter().flat_map(|open| open.services.values().flatten());
-        held.map(|(_, key)| key)
+    /// Returns the services in which a connection holds instances.
+    pub(super) fn services_of(&self, connection: u64) -> impl Iterator<Item = &ServiceKey> {
+        let services = self.connections.get(&connection).into_iter().flat_map(|open| &open.services);
+        services.filter(|(_, held)| !held.is_empty()).map(|(service, _)| service)
     }
 
     /// Returns the connections that hold an instance of a service which passes `test`.

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::clients::{Visible, connections};
-use super::ranking::Ranking;
 use super::users::{Glance, Use, Used, User, glance, without_connection};
 use crate::api::App;
 use crate::auth::access::{Access, Action, Names};
@@ -33,7 +32,7 @@ pub(crate) struct Machines {
     /// The user whose rights decide about configurations. Without authentication, there is none.
     pub(crate) reader: Option<Arc<str>>,
     pub(crate) only: Option<Host>,
-    /// The number of rows up to the end of the page. A peer describes so many machines, and only names the others.
+    /// A peer describes the clients of this many machines. It only names the others.
     pub(crate) limit: usize,
 }
 
@@ -130,29 +129,9 @@ impl Machines {
         Page { total, machines, left_out }
     }
 
-    /// Returns the clients of the [`only`](Self::only) machine, and the number of uses that are left out. Those are the
-    /// uses of this node's connections that have none among the first [`limit`](Self::limit).
-    pub(crate) fn one(&self, app: &App, peers: &ByHost) -> (ByHost, usize) {
-        let (mut ranking, mut elsewhere) = (Ranking::new(self.limit), foldhash::HashSet::default());
-        let mut repeats = foldhash::HashSet::default();
-        glance(app, |glance| {
-            let is_there = |source: &SocketAddr| self.is_only(glance.host) || self.is_only(&Host::Ip(source.ip()));
-            let Some(source) = glance.source.filter(is_there) else { return };
-            // One connection is enough to tell that its machine belongs to another namespace.
-            if !ranking.add(glance, source, &|used| self.shows(app, used))
-                && (glance.uses_any)(&|_| true)
-                && !elsewhere.insert(glance.host.clone())
-            {
-                repeats.insert(source);
-            }
-        });
-        let left_out = ranking.into_rest();
-        let room = |_: &Host, source| !left_out.contains_key(&source) && !repeats.contains(&source);
-        (self.describe(app, peers, self.only.as_slice(), room), left_out.values().sum())
-    }
-
-    fn is_only(&self, host: &Host) -> bool {
-        self.only.as_ref() == Some(host)
+    /// Returns all clients of the [`only`](Self::only) machine.
+    pub(crate) fn one(&self, app: &App, peers: &ByHost) -> ByHost {
+        self.describe(app, peers, self.only.as_slice(), |_, _| true)
     }
 
     /// Returns the clients of the `hosts`, which are in order. Of this node's connections, it takes those that have `room`.
@@ -215,7 +194,7 @@ impl Machines {
         let is_there = |host: &Host| hosts.binary_search(host).is_ok();
         // One machine is also found by the address that a connection comes from, because the pages show that too.
         let mut is_wanted = |host: &Host, source: SocketAddr| {
-            (is_there(host) || self.is_only(&Host::Ip(source.ip()))) && room(host, source)
+            (is_there(host) || self.only == Some(Host::Ip(source.ip()))) && room(host, source)
         };
         let mut users: Vec<User> = connections(app).map(|all| all.users(&mut is_wanted)).unwrap_or_default();
         users.extend(without_connection(app, is_there));

@@ -21,10 +21,9 @@ pub(crate) enum Used {
     Configuration(Key),
 }
 
-/// A borrowed [`Used`], which has the same order. An instance has the names of its service.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// The names of something that a client uses. An instance has those of its service.
+#[derive(Clone, Copy)]
 pub(crate) enum Use<'a> {
-    Instance(&'a InstanceKey),
     Service(&'a ServiceKey),
     Configuration(&'a Key),
 }
@@ -32,7 +31,7 @@ pub(crate) enum Use<'a> {
 impl Used {
     pub(crate) fn as_use(&self) -> Use<'_> {
         match self {
-            Self::Instance(key) => Use::Instance(key),
+            Self::Instance(key) => Use::Service(&key.service),
             Self::Service(key) => Use::Service(key),
             Self::Configuration(key) => Use::Configuration(key),
         }
@@ -40,17 +39,9 @@ impl Used {
 }
 
 impl<'a> Use<'a> {
-    pub(super) fn to_used(self) -> Used {
-        match self {
-            Self::Instance(key) => Used::Instance(key.clone()),
-            Self::Service(key) => Used::Service(key.clone()),
-            Self::Configuration(key) => Used::Configuration(key.clone()),
-        }
-    }
-
     pub(super) fn namespace(self) -> &'a str {
         match self {
-            Self::Instance(InstanceKey { service: key, .. }) | Self::Service(key) => &key.namespace,
+            Self::Service(key) => &key.namespace,
             Self::Configuration(key) => key.namespace(),
         }
     }
@@ -58,7 +49,7 @@ impl<'a> Use<'a> {
     /// Returns the name and the group.
     pub(crate) fn names(self) -> (&'a str, &'a str) {
         match self {
-            Self::Instance(InstanceKey { service: key, .. }) | Self::Service(key) => (key.plain_name(), key.group()),
+            Self::Service(key) => (key.plain_name(), key.group()),
             Self::Configuration(key) => (key.data_id(), key.group()),
         }
     }
@@ -66,7 +57,7 @@ impl<'a> Use<'a> {
     /// Whether the name or the group has `part`.
     pub(crate) fn has_name(self, part: &Part) -> bool {
         let whole = match self {
-            Self::Instance(InstanceKey { service: key, .. }) | Self::Service(key) => &key.name,
+            Self::Service(key) => &key.name,
             Self::Configuration(key) => key.as_str(),
         };
         // Most names fail the first test, which saves splitting them.
