@@ -14,6 +14,7 @@ use super::reply::Reply;
 use crate::api::services::Namespace;
 use crate::api::{App, services};
 use crate::error::{Error, Result};
+use crate::model::Instance;
 use crate::wire::{answer, targets};
 
 /// The path at which Prometheus gets the list of instances. Requests for all paths below this one also go to [`show`].
@@ -89,7 +90,8 @@ fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     for service in services {
         let slots = service.slots();
         // In this short loop, the processor waits for the memory of all instances at once.
-        black_box(slots.iter().filter(|slot| slot.ip().starts_with('1') & slot.with(|known| known.healthy)).count());
+        let has_pair = |known: &Instance| known.metadata.as_ref().is_some_and(|all| all.iter().next().is_some());
+        black_box(slots.iter().filter(|slot| slot.ip().starts_with('1') & slot.with(has_pair)).count());
         for slot in slots {
             slot.with_for_clients(|instance| {
                 if out.len() > 1 {
