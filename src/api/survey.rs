@@ -11,8 +11,7 @@
 
 pub(crate) mod clients;
 pub(crate) mod machines;
-pub(crate) mod ranking;
-mod report;
+pub(crate) mod report;
 pub(crate) mod users;
 
 use std::collections::HashMap;

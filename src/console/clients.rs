@@ -1,5 +1,5 @@
 //! Draws the page that says what each machine uses in a namespace. With the parameter `ip`, it shows one machine with
-//! everything that each of its clients uses.
+//! everything that each of its clients uses. `skip` leaves out so many of its oldest connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::{Content, Status, configurations, gaps, instance};
 use crate::api;
 use crate::api::survey::Question;
 use crate::api::survey::clients::{Connection, Visible};
-use crate::api::survey::machines::{Machines, Page};
+use crate::api::survey::machines::{CONNECTIONS_AT_ONCE, Machines, Page};
 use crate::api::survey::users::{Used, User};
 use crate::auth::Area;
 use crate::auth::access::READ_ALL;
@@ -199,7 +199,8 @@ fn order<'a>(&(used, user, _): &UseRow<'a>) -> impl Ord + use<'a> {
 
 fn one_machine(view: &View, host: &Host) -> Content {
     let words = view.words;
-    let machines = wanted(view).one(&view.app, &view.survey.machines);
+    let skipped = view.params().given("skip").and_then(|count| count.parse().ok()).unwrap_or(0);
+    let (machines, left_out) = wanted(view).one(&view.app, &view.survey.machines, skipped);
     let (mut all, mut unconnected) = (Vec::new(), Vec::new());
     for (member, user) in machines.values().flatten() {
         let rows = if user.connection.is_some() { &mut all } else { &mut unconnected };
@@ -216,7 +217,7 @@ fn one_machine(view: &View, host: &Host) -> Content {
         th { (words.client_use) } th { (words.used) } th { (words.state) } th { (words.application) } th { (words.connection) }
     };
     let main = html! {
-        div.head { div { p.crumbs { a href=(view.href("clients", &[])) { (words.clients) } } h1.long { (host) } } }
+        div.head { div { p.crumbs { a href=(view.href("clients", &[])) { (words.clients) } } h1.long { (host) } (other_connections(view, skipped, left_out)) } }
         section.card.machine {
             @if shown.is_empty() { div.empty { h2 { (words.nothing_found) } p { (gaps::nobody(view, words.client_left)) } } }
             @else {
@@ -226,6 +227,18 @@ fn one_machine(view: &View, host: &Host) -> Content {
         }
     };
     Content { title: host.to_string(), main, status: if all.is_empty() { Status::Missing } else { Status::Found } }
+}
+
+/// Draws the links to the connections before and after those that the page of a crowded machine shows.
+fn other_connections(view: &View, skipped: usize, left_out: usize) -> Markup {
+    let link = |skip: usize, text: &str, count: usize| {
+        let href = view.here(&[("skip", &skip.to_string()), ("page", "")]);
+        html! { @if count > 0 { p { a href=(href) { (fill(text, &[&number(count)])) } } } }
+    };
+    html! {
+        (link(skipped.saturating_sub(CONNECTIONS_AT_ONCE), view.words.older_connections, skipped))
+        (link(skipped.saturating_add(CONNECTIONS_AT_ONCE), view.words.more_connections, left_out))
+    }
 }
 
 fn use_row(view: &View, host: &Host, used: Option<&(Used, bool)>, user: &User, member: &str) -> Markup {

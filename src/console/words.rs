@@ -263,6 +263,7 @@ words! {
     client_use: "Relation" / "关系";
     registers: "Registers" / "注册";
     subscribes_to: "Subscribes to" / "订阅";
+    older_connections: "Older connections: {}" / "更早的连接：{} 个";
     more_connections: "Connections not shown here: {}" / "此处未显示的连接：{} 个";
     and_more: "and {} more" / "还有 {} 个";
     no_clients: "No client uses this namespace." / "没有客户端使用此命名空间。";

@@ -135,7 +135,7 @@ impl Client {
 
     /// Returns the address that decides about beta texts. As in Nacos, it is the one that the client has reported.
     pub(super) fn address(&self) -> IpAddr {
-        self.reported.get().copied().unwrap_or(self.conn.peer().ip())
+        self.reported.get().map_or_else(|| self.conn.peer().ip(), |reported| *reported)
     }
 
     /// Describes the client for a miss.

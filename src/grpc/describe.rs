@@ -22,11 +22,25 @@ use crate::push::streams::ClientInfo;
 /// Clients choose the names of their application and library. Longer ones are cut after this number of characters.
 const MAX_NAME_CHARS: usize = 200;
 
+fn cut(name: &str) -> &str {
+    name.char_indices().nth(MAX_NAME_CHARS).and_then(|(end, _)| name.get(..end)).unwrap_or(name)
+}
+
 fn source(info: &ClientInfo) -> SocketAddr {
     SocketAddr::new(info.address.ip().to_canonical(), info.address.port())
 }
 
 impl Grpc {
+    fn glance_at<T>(&self, client: &Client, info: &ClientInfo, look: impl FnOnce(&Glance<'_>) -> T) -> T {
+        let uses_any = &|test: Test<'_>| {
+            client.outbox.any_service(|key| test(Use::Service(key)))
+                || self.instances.any_service(client.number, |key| test(Use::Service(key)))
+                || client.listener().is_some_and(|listener| listener.any(|key| test(Use::Configuration(key))))
+        };
+        let host = &Host::of_client(client.address(), info.address.ip());
+        look(&Glance { host, source: Some(source(info)), app: info.app(), agent: &info.agent, uses_any })
+    }
+
     fn chosen(&self, choice: Choice<'_>) -> Vec<Arc<Client>> {
         let numbers: BTreeSet<u64> = match choice {
             Choice::All => return self.all_clients(),
@@ -58,8 +72,8 @@ impl Connections for Grpc {
             Some(Connection {
                 address: source(info),
                 host: Some(Host::of_client(client.address(), info.address.ip())),
-                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
-                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
+                app: cut(info.app()).into(),
+                agent: cut(&info.agent).into(),
                 since_ms: client.since_ms,
                 instances: Excerpt::whole(instances),
                 subscriptions: Excerpt::whole(client.outbox.services()),
@@ -75,8 +89,8 @@ impl Connections for Grpc {
                 number: client.number,
                 address: source(info),
                 reported: client.address().to_canonical(),
-                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
-                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
+                app: cut(info.app()).into(),
+                agent: cut(&info.agent).into(),
                 labels: client.labels.get().cloned().unwrap_or_default(),
                 since_ms: client.since_ms,
                 silent_ms: client.silent_ms(now_ms),
@@ -87,14 +101,7 @@ impl Connections for Grpc {
 
     fn glance(&self, visit: &mut dyn FnMut(&Glance<'_>)) {
         for client in self.all_clients() {
-            let Some(info) = client.outbox.client() else { continue };
-            let uses_any = &|test: Test<'_>| {
-                client.outbox.any_service(|key| test(Use::Service(key)))
-                    || self.instances.any_service(client.number, |key| test(Use::Service(key)))
-                    || client.listener().is_some_and(|listener| listener.any(|key| test(Use::Configuration(key))))
-            };
-            let host = &Host::of_client(client.address(), info.address.ip());
-            visit(&Glance { host, source: Some(source(info)), app: info.app(), agent: &info.agent, uses_any });
+            client.outbox.client().into_iter().for_each(|info| self.glance_at(&client, info, &mut *visit));
         }
     }
 
@@ -109,15 +116,15 @@ impl Connections for Grpc {
         clients.iter().filter_map(|client| client.outbox.client().map(source)).collect()
     }
 
-    fn users(&self, is_wanted: &mut dyn FnMut(&Host, SocketAddr) -> bool) -> Vec<User> {
+    fn users(&self, is_wanted: &mut dyn FnMut(&Glance<'_>) -> bool) -> Vec<User> {
         let (mut users, mut clients) = (Vec::new(), self.all_clients());
         clients.sort_by_cached_key(|client| client.number);
         for client in clients {
             let Some(info) = client.outbox.client() else { continue };
-            let host = Host::of_client(client.address(), info.address.ip());
-            if !is_wanted(&host, source(info)) {
+            let Some(host) = self.glance_at(&client, info, |glance| is_wanted(glance).then(|| glance.host.clone()))
+            else {
                 continue;
-            }
+            };
             let mut uses: Vec<_> =
                 self.instances.of(client.number).into_iter().map(|key| (Used::Instance(key), true)).collect();
             let subscriptions = self.app.push.streams().subscriptions_of(&client.outbox);
@@ -130,8 +137,8 @@ impl Connections for Grpc {
             }
             users.push(User {
                 host,
-                app: info.app().chars().take(MAX_NAME_CHARS).collect(),
-                agent: info.agent.chars().take(MAX_NAME_CHARS).collect(),
+                app: cut(info.app()).into(),
+                agent: cut(&info.agent).into(),
                 connection: Some((source(info), client.since_ms)),
                 uses,
             });

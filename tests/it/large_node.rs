@@ -130,24 +130,21 @@ async fn a_crowded_machine_says_what_its_row_leaves_out_and_shows_what_is_sought
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_pages_of_a_crowded_machine_follow_each_other() {
+async fn the_page_of_a_crowded_machine_leads_to_all_its_connections_in_the_namespace() {
     let (server, port) = Server::with_grpc(&[], "");
-    let (mut clients, mut expected) = (Vec::new(), Vec::new());
-    for number in (100..170).rev() {
+    let mut clients = Vec::new();
+    for number in 100..340 {
         let mut client = Client::connect(port).await;
-        // The second subscription to the client's own service has no row of its own.
-        for (name, clusters) in [(number, ""), (number, "east"), (500 + number % 2, "")] {
-            let request = json!({"serviceName": format!("s{name}"), "subscribe": true, "clusters": clusters});
-            client.succeed("SubscribeServiceRequest", request).await;
-        }
-        expected.extend([number, 500 + number % 2]);
+        let namespace = if number < 220 { "dev" } else { "public" };
+        let request = json!({"namespace": namespace, "serviceName": format!("s{number}"), "subscribe": true});
+        client.succeed("SubscribeServiceRequest", request).await;
         clients.push(client);
     }
-    clients.push(Client::connect(port).await);
-    expected.sort_unstable();
-    let pages = [1, 2, 9].map(|at| page(&server, &format!("/clients?ip=127.0.0.1&page={at}")));
-    let shown = pages.iter().flat_map(|html| html.split("\"long\">s").filter_map(|rest| rest.get(..3)?.parse().ok()));
-    assert_eq!(shown.collect::<Vec<u32>>(), expected);
-    assert!(pages.iter().all(|html| html.contains(" of 141")), "the idle connection has the last row");
-    assert_eq!(server.fetch("/clients?ip=127.0.0.1&namespaceId=dev").status, 404, "it belongs to another namespace");
+    assert!(page(&server, "/clients").contains("<li>s220"), "the connections of `dev` take no room");
+    let [first, second] = ["", "&skip=100"].map(|skip| page(&server, &format!("/clients?ip=127.0.0.1&size=200{skip}")));
+    let shown =
+        |html: &str| html.split("\"long\">s").filter_map(|rest| rest.get(..3)?.parse().ok()).collect::<Vec<u32>>();
+    assert_eq!([shown(&first), shown(&second)], [Vec::from_iter(220..320), Vec::from_iter(320..340)]);
+    assert!(first.contains("skip=100\">Connections not shown here: 20<") && !first.contains("Older connections"));
+    assert!(second.contains("skip=0\">Older connections: 100<") && !second.contains("not shown"));
 }

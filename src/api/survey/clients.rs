@@ -30,9 +30,8 @@ pub(crate) trait Connections: Send + Sync {
     /// Returns the sources of the connections that use something which passes `test`.
     fn sources_using(&self, test: Test<'_>) -> HashSet<SocketAddr>;
 
-    /// Returns the clients with all that they use, if they are wanted for their host and the source of their connection.
-    /// The oldest connection is asked for first.
-    fn users(&self, is_wanted: &mut dyn FnMut(&Host, SocketAddr) -> bool) -> Vec<User>;
+    /// Returns the clients with all that they use, if they are wanted. The oldest connection is asked for first.
+    fn users(&self, is_wanted: &mut dyn FnMut(&Glance<'_>) -> bool) -> Vec<User>;
 
     /// Asks the client of a connection to reconnect.
     fn refer(&self, connection: u64, to: Option<&Destination>);

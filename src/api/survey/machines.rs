@@ -24,6 +24,8 @@ use crate::registry::{Placed, Service};
 
 /// The list of machines describes this many connections of each, so that a crowded one costs no more than its row.
 const MAX_CONNECTIONS: usize = 50;
+/// The page of one machine describes this many of its connections at a time.
+pub(crate) const CONNECTIONS_AT_ONCE: usize = 100;
 
 /// The machines that a survey asks for.
 #[derive(Debug, Serialize, Deserialize)]
@@ -47,9 +49,11 @@ pub(crate) struct Page {
     /// The number of machines on all pages.
     pub(crate) total: usize,
     pub(crate) machines: ByHost,
-    /// The number of connections that are left out, for each machine that has too many.
-    pub(crate) left_out: BTreeMap<Host, usize>,
+    pub(crate) left_out: LeftOut,
 }
+
+/// The number of later connections that are left out, for each machine that has too many.
+type LeftOut = BTreeMap<Host, usize>;
 
 /// What a user has typed into the filter, and the sources of this node's connections that use something of that name.
 #[derive(Default)]
@@ -81,7 +85,7 @@ impl Machines {
         };
         let (described, named) = hosts.split_at(self.limit.min(hosts.len()));
         let mut by_host: BTreeMap<_, _> = named.iter().map(|host| (host.clone(), Vec::new())).collect();
-        for user in self.clients_at(app, described, |_, _| true) {
+        for user in self.clients_at(app, described, 0..usize::MAX, &HashSet::new()).0 {
             by_host.entry(user.host.clone()).or_default().push(user);
         }
         by_host.into_iter().collect()
@@ -116,36 +120,29 @@ impl Machines {
         } else {
             (hosts.len(), hosts.get(rows(hosts.len())).unwrap_or_default().to_vec())
         };
-        let (mut described, mut left_out) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
-        let machines = self.describe(app, peers, &hosts, |host, source| {
-            // The connections that the user looks for have room of their own.
-            let count = described.entry((host.clone(), search.sources.contains(&source))).or_default();
-            *count += 1;
-            if *count > MAX_CONNECTIONS {
-                *left_out.entry(host.clone()).or_default() += 1;
-            }
-            *count <= MAX_CONNECTIONS
-        });
-        Page { total, machines, left_out }
+        let (users, left_out) = self.clients_at(app, &hosts, 0..MAX_CONNECTIONS, &search.sources);
+        Page { total, machines: self.join(app, peers, &hosts, users), left_out }
     }
 
-    /// Returns all clients of the [`only`](Self::only) machine.
-    pub(crate) fn one(&self, app: &App, peers: &ByHost) -> ByHost {
-        self.describe(app, peers, self.only.as_slice(), |_, _| true)
+    /// Returns the clients of the [`only`](Self::only) machine, and the number of later connections that are left out.
+    /// If some of this node's connections are `skipped`, it only returns the next ones.
+    pub(crate) fn one(&self, app: &App, peers: &ByHost, skipped: usize) -> (ByHost, usize) {
+        let (hosts, numbers) = (self.only.as_slice(), skipped..skipped.saturating_add(CONNECTIONS_AT_ONCE));
+        let (mut users, left_out) = self.clients_at(app, hosts, numbers, &HashSet::new());
+        let machines = if skipped == 0 {
+            self.join(app, peers, hosts, users)
+        } else {
+            users.retain(|user| user.connection.is_some());
+            self.join(app, &ByHost::new(), &[], users)
+        };
+        (machines, left_out.values().sum())
     }
 
-    /// Returns the clients of the `hosts`, which are in order. Of this node's connections, it takes those that have `room`.
-    fn describe(
-        &self,
-        app: &App,
-        peers: &ByHost,
-        hosts: &[Host],
-        room: impl FnMut(&Host, SocketAddr) -> bool,
-    ) -> ByHost {
+    /// Joins this node's `users` with the clients of the `peers` and the loose instances on the `hosts`, which are in order.
+    fn join(&self, app: &App, peers: &ByHost, hosts: &[Host], mut users: Vec<User>) -> ByHost {
         let own: Arc<str> = app.members.own().address().into();
         let of_peers = peers.iter().filter(|(host, _)| self.only.is_some() || hosts.binary_search(host).is_ok());
         let mut all: ByHost = of_peers.map(|(host, users)| (host.clone(), users.clone())).collect();
-        let mut users = self.clients_at(app, hosts, room);
         for host in hosts {
             let instances = app.registry.addresses().loose_at(&self.visible.namespace, host);
             users.extend(instances.iter().map(|instance| user_of(host, instance)));
@@ -177,8 +174,7 @@ impl Machines {
         if !idle.is_empty() {
             // An idle connection belongs to no namespace, so it would put a machine of another one on this page.
             glance(app, |glance| {
-                let is_elsewhere = || (glance.uses_any)(&|_| true) && !(glance.uses_any)(&|used| self.shows(app, used));
-                if idle.contains(glance.host) && is_elsewhere() {
+                if idle.contains(glance.host) && self.is_elsewhere(app, glance) {
                     idle.remove(glance.host);
                 }
             });
@@ -189,20 +185,47 @@ impl Machines {
         hosts
     }
 
-    /// Returns this node's clients on the `hosts`, which are in order, with what they may show.
-    fn clients_at(&self, app: &App, hosts: &[Host], mut room: impl FnMut(&Host, SocketAddr) -> bool) -> Vec<User> {
+    /// Returns this node's clients on the `hosts`, which are in order, with what they may show. It numbers the
+    /// connections of each machine from the oldest, and takes those with these `numbers`. The `sought` ones count apart.
+    fn clients_at(
+        &self,
+        app: &App,
+        hosts: &[Host],
+        numbers: Range<usize>,
+        sought: &HashSet<SocketAddr>,
+    ) -> (Vec<User>, LeftOut) {
         let is_there = |host: &Host| hosts.binary_search(host).is_ok();
-        // One machine is also found by the address that a connection comes from, because the pages show that too.
-        let mut is_wanted = |host: &Host, source: SocketAddr| {
-            (is_there(host) || self.only == Some(Host::Ip(source.ip()))) && room(host, source)
+        let (mut counts, mut left_out, mut elsewhere) = (BTreeMap::new(), LeftOut::new(), HashSet::new());
+        let mut is_wanted = |glance: &Glance<'_>| {
+            // One machine is also found by the address that a connection comes from, because the pages show that too.
+            let by_source =
+                self.only.as_ref().filter(|only| glance.source.is_some_and(|at| **only == Host::Ip(at.ip())));
+            let Some(machine) = by_source.or(is_there(glance.host).then_some(glance.host)) else { return false };
+            let is_sought = glance.source.is_some_and(|source| sought.contains(&source));
+            let count: &mut usize = counts.entry((machine.clone(), is_sought)).or_default();
+            if *count >= numbers.end {
+                *left_out.entry(machine.clone()).or_default() += 1;
+                return false;
+            }
+            if self.is_elsewhere(app, glance) {
+                elsewhere.insert(glance.host.clone());
+                return false;
+            }
+            *count += 1;
+            *count > numbers.start
         };
         let mut users: Vec<User> = connections(app).map(|all| all.users(&mut is_wanted)).unwrap_or_default();
         users.extend(without_connection(app, is_there));
         let (idle, mut shown): (Vec<_>, Vec<_>) = users.into_iter().partition(|user| user.uses.is_empty());
         shown.iter_mut().for_each(|user| user.uses.retain(|(used, _)| self.shows(app, used.as_use())));
-        let elsewhere: HashSet<_> = shown.extract_if(.., |user| user.uses.is_empty()).map(|user| user.host).collect();
+        elsewhere.extend(shown.extract_if(.., |user| user.uses.is_empty()).map(|user| user.host));
         shown.extend(idle.into_iter().filter(|user| self.visible.has_idle && !elsewhere.contains(&user.host)));
-        shown
+        (shown, left_out)
+    }
+
+    /// Whether a client only uses what is not shown.
+    fn is_elsewhere(&self, app: &App, glance: &Glance<'_>) -> bool {
+        !(glance.uses_any)(&|used| self.shows(app, used)) && (glance.uses_any)(&|_| true)
     }
 
     /// The user may read all services of the namespace, but configurations have rights of their own.
