@@ -434,7 +434,8 @@ mod tests {
     fn mending(state: &mut State, registry: &Registry, from_ms: u64) -> Vec<i64> {
         let gaps = registry.services().into_iter().map(|service| (service.number(), (service.key().clone(), 0)));
         state.refill(from_ms);
-        (state.left_out, state.used) = (gaps.collect(), BURST);
+        state.left_out = gaps.collect();
+        state.used = BURST;
         let ticks = (from_ms..).step_by(200).map_while(|until_ms| {
             if state.left_out.is_empty() {
                 return None;
@@ -450,7 +451,8 @@ mod tests {
 
     #[test]
     fn the_gaps_of_one_flood_end_within_seconds_and_those_of_the_next_at_the_rate_of_the_budget() {
-        let (registry, mut state) = (Registry::default(), State::default());
+        let registry = Registry::default();
+        let mut state = State::default();
         for number in 0..50_000 {
             let key = key(&format!("g@@{}", number / 10), &format!("10.0.0.{}", number % 10));
             registry.apply(instance_row(key, Instance::default()), 0, false);
