@@ -13,6 +13,7 @@ use crate::api::configurations::listen;
 use crate::api::services;
 use crate::api::survey::clients::{Choice, Connection, Connections, Excerpt, Holder};
 use crate::api::survey::users::{Glance, Test, Use, Used, User};
+use crate::error::shortened;
 use crate::model::address::Host;
 use crate::model::return_time::Rhythm;
 use crate::model::tie::{Subject, Tie};
@@ -23,7 +24,8 @@ use crate::push::streams::ClientInfo;
 const MAX_NAME_CHARS: usize = 200;
 
 fn cut(name: &str) -> &str {
-    name.char_indices().nth(MAX_NAME_CHARS).and_then(|(end, _)| name.get(..end)).unwrap_or(name)
+    let [start, _] = shortened(name, MAX_NAME_CHARS);
+    start
 }
 
 fn source(info: &ClientInfo) -> SocketAddr {

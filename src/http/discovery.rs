@@ -89,7 +89,7 @@ fn print(app: &App, scope: &Scope) -> Result<Vec<u8>> {
     out.reserve(services.iter().map(|service| service.len() * USUAL_BYTES).sum::<usize>().min(MAX_BYTES));
     for service in services {
         let slots = service.slots();
-        // In this short loop, the processor waits for the memory of all instances at once.
+        // This short loop only touches each address and its metadata, so that the processor fetches them all at once.
         let has_pair = |known: &Instance| known.metadata.as_ref().is_some_and(|all| all.iter().next().is_some());
         black_box(slots.iter().filter(|slot| slot.ip().starts_with('1') & slot.with(has_pair)).count());
         for slot in slots {

@@ -374,7 +374,7 @@ impl Database {
         self.first(&format!("{ENTRY} WHERE id = ?"), [id], entry)
     }
 
-    /// Returns the entries in the order of the `ids`. One statement reads all, because each locks the file anew.
+    /// Returns the entries in the order of the `ids`. It uses one statement, because every statement locks the file.
     fn entries(&self, ids: &[i64]) -> Result<Vec<Entry>> {
         if ids.is_empty() {
             return Ok(Vec::new());

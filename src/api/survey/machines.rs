@@ -125,7 +125,7 @@ impl Machines {
     }
 
     /// Returns the clients of the [`only`](Self::only) machine, and the number of later connections that are left out.
-    /// If some of this node's connections are `skipped`, it only returns the next ones.
+    /// The first part, in which no connection is `skipped`, also has the clients of peers and those without a connection.
     pub(crate) fn one(&self, app: &App, peers: &ByHost, skipped: usize) -> (ByHost, usize) {
         let (hosts, numbers) = (self.only.as_slice(), skipped..skipped.saturating_add(CONNECTIONS_AT_ONCE));
         let (mut users, left_out) = self.clients_at(app, hosts, numbers, &HashSet::new());
@@ -186,7 +186,8 @@ impl Machines {
     }
 
     /// Returns this node's clients on the `hosts`, which are in order, with what they may show. It numbers the
-    /// connections of each machine from the oldest, and takes those with these `numbers`. The `sought` ones count apart.
+    /// connections of each machine from the oldest, and takes those with these `numbers`. The connections that a filter
+    /// has `sought` get numbers of their own, so that the others can't crowd them out.
     fn clients_at(
         &self,
         app: &App,
