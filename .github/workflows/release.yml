@@ -57,6 +57,8 @@ jobs:
     needs: [test, smoke-test]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    # Two tags that are published at once could both take themselves for the highest version.
+    concurrency: publish
     permissions:
       contents: write
       packages: write

@@ -1,7 +1,8 @@
 """Checks the workflows, and runs conf/publish with buildah against a registry on loopback.
 
 That registry also has the base of the image, for both architectures. Each base only has a shell of this machine, so no
-emulator is needed. The binaries are scripts, and so is gh.
+emulator is needed. The binaries are scripts, and so is gh. The class `Rules` also has a script for buildah, so it only
+needs Python.
 """
 
 import json
@@ -31,13 +32,11 @@ unqualified-search-registries = ["docker.io"]
 prefix = "docker.io/library"
 location = "{BASES}"
 """
-# This gh notes the arguments of a new release in a file, and `view` looks for that file.
-GH = """#!/bin/sh
-[ -z "$GH_FAULT" ] || [ "$2" != "$GH_FAULT" ] || { echo 'HTTP 502' >&2; exit 1; }
-case $2 in
-  view) [ -e "$HOME/release" ] || { echo 'release not found' >&2; exit 1; } ;;
-  create) printf '%s\\n' "$@" >"$HOME/release" ;;
-esac
+# This buildah notes the tag of each push.
+BUILDAH = """#!/bin/sh
+[ "$1" != "$BUILDAH_FAULT" ] || exit 1
+for last; do :; done
+[ "$2" != push ] || echo "${last##*:}" >>"$HOME/pushed"
 """
 
 
@@ -45,6 +44,10 @@ def write_script(file, text):
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text)
     file.chmod(0o755)
+
+
+def release(tag, **marks):
+    return {"tagName": tag, "isDraft": False, "isPrerelease": False, "isLatest": False, "assets": [], **marks}
 
 
 class Workflows(unittest.TestCase):
@@ -60,18 +63,122 @@ class Workflows(unittest.TestCase):
             self.assertRaisesRegex(Failed, "the tag must be v1.2.3", run, "conf/release", "--tag", tag, env=env)
 
 
-class Publishing(unittest.TestCase):
+class WithGitHub(unittest.TestCase):
     def setUp(self):
-        run("ip", "link", "set", "lo", "up")
         self.home = Path(tempfile.mkdtemp())
-        self.download, self.release = self.home / "download", self.home / "release"
+        self.download = self.home / "download"
         self.env = {**os.environ, "HOME": str(self.home), "PATH": f"{self.home}/bin:{os.environ['PATH']}"}
         self.env |= {"GITHUB_REPOSITORY": "Shop/Nacre", "GITHUB_ACTOR": USER, "GH_TOKEN": TOKEN}
+        write_script(self.home / "bin/gh", Path(__file__).with_name("gh.py").read_text())
+        self.set_releases()
+        self.make_files("1.2.3")
+
+    def make_files(self, version):
+        shutil.rmtree(self.download, ignore_errors=True)
+        self.download.mkdir()
+        for processor in ARCHITECTURES.values():
+            name = f"nacre-{version}-{processor}-linux"
+            write_script(self.home / name / "nacre", f"#!/bin/sh\necho {processor} on $BASE\n")
+            with tarfile.open(self.download / f"{name}.tar.gz", "w:gz") as archive:
+                archive.add(self.home / name, name)
+        (self.download / f"nacre-junit-{version}.jar").write_text("a kit")
+        run("sh", "-c", f"cd {self.download} && sha256sum nacre-* > SHA256SUMS")
+
+    def set_releases(self, *releases):
+        (self.home / "releases.json").write_text(json.dumps(releases))
+
+    def releases(self):
+        return json.loads((self.home / "releases.json").read_text())
+
+    def publish(self, tag="v1.2.3", **variables):
+        return run("conf/publish", "--tag", tag, "--registry", REGISTRY, self.download, env=self.env | variables)
+
+    def complete(self, tag="v1.2.3", **marks):
+        """Returns the published release that has all files."""
+        files = sorted(file.name for file in self.download.glob("nacre-*"))
+        return release(tag, assets=[*files, "SHA256SUMS"], **marks)
+
+
+class Rules(WithGitHub):
+    def setUp(self):
+        super().setUp()
+        write_script(self.home / "bin/buildah", BUILDAH)
+        self.pushed = self.home / "pushed"
+        self.pushed.touch()
+
+    def check(self, version, earlier, tags, **marks):
+        """Publishes a version after the `earlier` releases, and expects these tags of the image and these marks."""
+        self.set_releases(*earlier)
+        self.make_files(version)
+        self.pushed.write_text("")
+        self.publish(f"v{version}")
+        new, *others = self.releases()
+        self.assertEqual(self.pushed.read_text().split(), tags)
+        self.assertEqual(new, self.complete(f"v{version}", **marks))
+        self.assertEqual(others, [one | {"isLatest": False} if new["isLatest"] else one for one in earlier])
+
+    def test_the_highest_final_version_is_the_latest(self):
+        self.check("0.8.0", [], ["0.8.0", "latest"], isLatest=True)
+        self.check("0.10.0", [release("v0.9.0", isLatest=True)], ["0.10.0", "latest"], isLatest=True)
+        self.check("0.9.0", [release("v0.9.0-rc.1", isPrerelease=True)], ["0.9.0", "latest"], isLatest=True)
+
+    def test_a_pre_release_is_marked_and_is_never_the_latest(self):
+        for earlier in ([], [release("v0.8.0", isLatest=True)]):
+            self.check("0.9.0-rc.1", earlier, ["0.9.0-rc.1"], isPrerelease=True)
+
+    def test_a_patch_of_an_older_line_is_not_the_latest(self):
+        self.check("0.7.1", [release("v0.8.0", isLatest=True), release("v0.7.0")], ["0.7.1"])
+        self.check("0.9.1", [release("v0.10.0", isLatest=True), release("v0.9.0")], ["0.9.1"])
+
+    def test_the_highest_version_counts_beyond_the_first_page(self):
+        patches = [release(f"v0.7.{patch}") for patch in range(150, 0, -1)]
+        self.check("0.7.151", [*patches, release("v0.8.0", isLatest=True)], ["0.7.151"])
+
+    def test_drafts_pre_releases_and_other_tags_do_not_count(self):
+        others = [release("v2.0.0", isDraft=True), release("v3.0.0", isPrerelease=True)]
+        others += map(release, ("v4.0.0-rc.1", "nightly", "v5", "v6.0.0.1", "chart-v7.0.0"))
+        self.check("0.8.0", others, ["0.8.0", "latest"], isLatest=True)
+
+    def test_a_run_replaces_the_draft_of_a_killed_one(self):
+        self.assertRaisesRegex(Failed, "SIGKILL", self.publish, GH_FAULT="upload")
+        self.assertEqual([(one["isDraft"], len(one["assets"])) for one in self.releases()], [(True, 1)])
+        self.publish()
+        self.assertEqual(self.releases(), [self.complete(isLatest=True)])
+
+    def test_all_drafts_of_the_tag_go_and_no_others(self):
+        draft, other = release("v1.2.3", isDraft=True), release("v1.2.4", isDraft=True)
+        self.set_releases(draft, other, draft)
+        self.publish()
+        self.assertEqual(self.releases(), [self.complete(isLatest=True), other])
+
+    def test_a_published_release_and_its_image_stay(self):
+        final, draft = release("v1.2.3"), release("v1.2.3", isDraft=True)
+        later = [release(f"v1.3.{patch}") for patch in range(150)]
+        for releases in ([final], [release("v1.2.3", isPrerelease=True)], [draft, final], [*later, final]):
+            self.set_releases(*releases)
+            self.assertRaisesRegex(Failed, "already has the release v1.2.3", self.publish)
+            self.assertEqual((self.pushed.read_text(), self.releases()), ("", releases))
+
+    def test_a_fault_leaves_the_draft_and_pushes_nothing(self):
+        draft = release("v1.2.3", isDraft=True)
+        self.set_releases(draft)
+        self.assertRaisesRegex(Failed, "'build'", self.publish, BUILDAH_FAULT="build")
+        self.assertRaisesRegex(Failed, "'login'", self.publish, BUILDAH_FAULT="login")
+        for command in ("list", "delete"):
+            self.assertRaisesRegex(Failed, "HTTP 502", self.publish, GH_FAULT=command)
+        (self.download / "nacre-junit-1.2.3.jar").write_text("another kit")
+        self.assertRaisesRegex(Failed, "nacre-junit-1.2.3.jar: FAILED", self.publish)
+        self.assertEqual((self.pushed.read_text(), self.releases()), ("", [draft]))
+
+
+class Publishing(WithGitHub):
+    def setUp(self):
+        super().setUp()
+        run("ip", "link", "set", "lo", "up")
         (self.home / "registries.conf").write_text(REGISTRIES)
         self.env["CONTAINERS_REGISTRIES_CONF"] = str(self.home / "registries.conf")
         storage = f"--root={self.home}/root --runroot={self.home}/run --storage-driver=vfs"
         write_script(self.home / "bin/buildah", f'#!/bin/sh\nexec {shutil.which("buildah")} {storage} "$@"\n')
-        write_script(self.home / "bin/gh", GH)
         self.tls = {"certificate": str(self.home / "certificate.pem"), "key": str(self.home / "key.pem")}
         names = ["-subj", "/CN=registry", "-addext", "subjectAltName=IP:127.0.0.1"]
         files = ["-out", self.tls["certificate"], "-keyout", self.tls["key"]]
@@ -81,7 +188,6 @@ class Publishing(unittest.TestCase):
         self.serve(REGISTRY, auth={"htpasswd": {"realm": "test", "path": str(self.home / "users")}})
         self.serve(BASES)
         self.push_bases()
-        self.make_files()
 
     def buildah(self, *words):
         return run("buildah", *words, env=self.env).strip()
@@ -112,27 +218,12 @@ class Publishing(unittest.TestCase):
             self.buildah("commit", "--rm", "--manifest=bases", base)
         self.buildah("manifest", "push", "--all", "--rm", "bases", f"docker://{BASES}/{BASE}")
 
-    def make_files(self):
-        self.download.mkdir()
-        for processor in ARCHITECTURES.values():
-            name = f"nacre-1.2.3-{processor}-linux"
-            write_script(self.home / name / "nacre", f"#!/bin/sh\necho {processor} on $BASE\n")
-            with tarfile.open(self.download / f"{name}.tar.gz", "w:gz") as archive:
-                archive.add(self.home / name, name)
-        (self.download / "nacre-junit-1.2.3.jar").write_text("a kit")
-        run("sh", "-c", f"cd {self.download} && sha256sum nacre-* > SHA256SUMS")
-
-    def publish(self, tag="v1.2.3", **variables):
-        return run("conf/publish", "--tag", tag, "--registry", REGISTRY, self.download, env=self.env | variables)
-
     def tags(self):
         return sorted(tag.name for tag in (self.home / REGISTRY).glob("**/_manifests/tags/*"))
 
     def test_it_publishes_all_files_and_an_image_for_each_architecture(self):
         self.assertNotIn(TOKEN, self.publish())
-        words = self.release.read_text().splitlines()
-        self.assertEqual(words[:5], ["release", "create", "v1.2.3", "--repo=Shop/Nacre", "--verify-tag"])
-        self.assertCountEqual([Path(word) for word in words if word.startswith("/")], self.download.iterdir())
+        self.assertEqual(self.releases(), [self.complete(isLatest=True)])
         self.assertEqual(self.tags(), ["1.2.3", "latest"])
         for architecture, processor in ARCHITECTURES.items():
             pulled = ["--pull-always", f"--creds={USER}:{TOKEN}", f"--arch={architecture}"]
@@ -150,8 +241,8 @@ class Publishing(unittest.TestCase):
     def test_nothing_is_published_after_a_fault(self):
         self.assertRaisesRegex(Failed, "needs nacre-1.2.4-x86_64-linux.tar.gz", self.publish, "v1.2.4")
         self.assertRaisesRegex(Failed, "GH_TOKEN is not set", self.publish, GH_TOKEN="")
-        self.assertRaisesRegex(Failed, "can't tell whether v1.2.3 is released", self.publish, GH_FAULT="view")
+        self.assertRaisesRegex(Failed, "HTTP 502", self.publish, GH_FAULT="list")
         self.assertRaisesRegex(Failed, "'login'", self.publish, GH_TOKEN="wrong")
         (self.download / "nacre-junit-1.2.3.jar").write_text("another kit")
         self.assertRaisesRegex(Failed, "nacre-junit-1.2.3.jar: FAILED", self.publish)
-        self.assertEqual((self.tags(), self.release.exists()), ([], False))
+        self.assertEqual((self.tags(), self.releases()), ([], []))
