@@ -1,7 +1,7 @@
 //! Names every file and folder that nacre puts into a data folder, and says how each is treated.
 //!
 //! Only this module can make a [`Name`], and a [`DataDir`](super::DataDir) takes nothing else. So a new kind of file
-//! begins with a row in [`TABLE`], and one in `src/guide/storage.md`, which says what each file holds.
+//! begins with a row in [`TABLE`], and one in `src/guide/internals/design.md`, which says what each file holds.
 //!
 //! The folder of the Raft log is laid out by the same table. In a name, `*` stands for any text, and `NNNNNN` for the
 //! number of a batch.

@@ -28,7 +28,8 @@ fn open_store(dir: &Path) -> Store {
 /// The tests of the program compare used folders with the manual, and so with the table.
 #[test]
 fn the_manual_lists_the_table() {
-    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/storage.md")).expect("the guide");
+    let guide =
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/internals/design.md")).expect("the guide");
     let rows = guide.lines().skip_while(|line| !line.starts_with("| name | content |")).skip(2);
     let listed: Vec<_> = rows.map_while(|row| Some((row.split('`').nth(1)?, row.ends_with("| yes |")))).collect();
     assert_eq!(listed, TABLE.iter().map(|kind| (kind.name.as_str(), kind.is_put_back)).collect::<Vec<_>>());

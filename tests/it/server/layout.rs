@@ -10,7 +10,8 @@ const RAFT_LOG: &str = "protocol/raft/naming_persistent_service";
 
 /// Returns the paths of the unlisted files and folders, relative to `data`.
 pub(crate) fn unlisted(data: &Path) -> Vec<String> {
-    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/storage.md")).expect("the guide");
+    let guide =
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/guide/internals/design.md")).expect("the guide");
     let rows = guide.lines().skip_while(|line| !line.starts_with("| name | content |")).skip(2);
     let names = rows.map_while(|row| row.split('`').nth(1));
     let patterns = names.map(|name| regex::escape(name).replace(r"\*", ".*").replace("NNNNNN", "[0-9]{6,}"));
