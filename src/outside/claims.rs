@@ -7,9 +7,7 @@ use serde_json::Value;
 use super::{Cause, Failure, Person, Trail, WARNING, listed};
 use crate::auth::digest;
 use crate::model::account::{ADMIN_ROLE, is_role_name};
-use crate::settings::outside::{
-    ADMIN_VALUE_KEY, OidcSettings, ROLES_CLAIM_KEY, SCOPE_KEY, USUAL_ADMIN_VALUE, USUAL_ROLES_CLAIM,
-};
+use crate::settings::outside::{ADMIN_VALUE_KEY, OidcSettings, ROLES_CLAIM_KEY, SCOPE_KEY, USUAL_ROLES_CLAIM};
 
 /// Each request of a user looks at all of their roles.
 const MAX_ROLES: usize = 256;
@@ -42,17 +40,29 @@ pub(super) fn are_complete(claims: &Value, settings: &OidcSettings) -> bool {
 pub(super) fn person(claims: &Value, settings: &OidcSettings, trail: &mut Trail) -> Result<Person, Failure> {
     trail.push(("claims", listed(texts(claims))));
     let name = [&settings.name_claim, "email", "sub"].into_iter().find_map(|claim| text(claims, claim));
-    let values = groups(claims, settings, trail);
+    let (values, is_fallback) = groups(claims, settings, trail);
+    let admin_value = settings.admin_value.text.as_str();
     let mut roles: BTreeSet<&str> = if settings.roles.is_empty() {
         values
             .iter()
             .copied()
-            .filter(|value| is_role_name(value) && ![ADMIN_ROLE, &settings.admin_value].contains(value))
+            .filter(|value| is_role_name(value) && ![ADMIN_ROLE, admin_value].contains(value))
             .collect()
     } else {
         settings.roles.iter().filter(|pair| values.contains(&&*pair.group)).map(|pair| &*pair.role).collect()
     };
-    roles.extend(values.contains(&&*settings.admin_value).then_some(ADMIN_ROLE));
+    if values.contains(&admin_value) {
+        // At some providers, anybody can create a group. So a value that the operator has never written only makes an
+        // admin where all values are meant as roles.
+        if !settings.admin_value.is_default || (settings.roles.is_empty() && !is_fallback) {
+            roles.insert(ADMIN_ROLE);
+        } else if !roles.contains(ADMIN_ROLE) {
+            trail.push((
+                WARNING,
+                format!("{admin_value} only makes this person an admin if {ADMIN_VALUE_KEY} names it"),
+            ));
+        }
+    }
     if roles.len() > MAX_ROLES {
         let reason = format!("the provider names more than {MAX_ROLES} roles");
         return Err(Cause::Refused.at("roles", reason, "choose those that count in nacre.auth.oidc.roles"));
@@ -65,30 +75,26 @@ pub(super) fn person(claims: &Value, settings: &OidcSettings, trail: &mut Trail)
 }
 
 /// Returns the values that can give roles. Unless the operator has chosen a claim, the places of Keycloak count too, and
-/// `groups` if there is nothing else.
-fn groups<'c>(claims: &'c Value, settings: &OidcSettings, trail: &mut Trail) -> Vec<&'c str> {
+/// `groups` if there is nothing else. The flag is true in that last case.
+fn groups<'c>(claims: &'c Value, settings: &OidcSettings, trail: &mut Trail) -> (Vec<&'c str>, bool) {
     if settings.roles_claim == "email" && is_false(claims, "email_verified") {
         trail.push(("groups", "none, because email_verified is false; verify the address at the provider".to_owned()));
-        return Vec::new();
+        return (Vec::new(), false);
     }
     let of_client = format!("resource_access.{}.roles", settings.client);
     let mut paths = vec![&*settings.roles_claim];
+    let mut is_fallback = false;
     if settings.roles_claim == USUAL_ROLES_CLAIM {
         paths.extend(["realm_access.roles", &of_client]);
-        if paths.iter().all(|path| find(claims, path).is_none()) {
+        is_fallback = paths.iter().all(|path| find(claims, path).is_none());
+        if is_fallback {
             paths.push("groups");
         }
     }
     let values: Vec<&str> = paths.iter().filter_map(|path| find(claims, path)).flat_map(group_names).collect();
-    let is_by_default = settings.roles_claim == USUAL_ROLES_CLAIM && settings.admin_value == USUAL_ADMIN_VALUE;
-    if is_by_default && paths.contains(&"groups") && values.contains(&USUAL_ADMIN_VALUE) {
-        let remedy =
-            format!("if people can name groups, change {ADMIN_VALUE_KEY}; if not, set {ROLES_CLAIM_KEY}=groups");
-        trail.push((WARNING, format!("the group {USUAL_ADMIN_VALUE} makes this person an admin; {remedy}")));
-    }
     let none = || format!("none in {}; {}", paths.join(", "), remedy_for_no_groups(claims));
     trail.push(("groups", if values.is_empty() { none() } else { listed(&values) }));
-    values
+    (values, is_fallback)
 }
 
 /// Like [`texts`], but a list may also have objects with a `name`, as Casdoor sends them.

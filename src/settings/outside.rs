@@ -18,7 +18,7 @@ use super::sources::{Source, Sources};
 use super::tls::{Certificates, read_trusted};
 use super::value::{boolean, optional, parts, text, whole};
 use crate::error::Result;
-use crate::model::account::{ADMIN_ROLE, is_role_name};
+use crate::model::account::is_role_name;
 
 pub(crate) const URL_KEY: &str = "nacos.core.auth.ldap.url";
 pub(crate) const BASE_KEY: &str = "nacos.core.auth.ldap.basedc";
@@ -41,7 +41,6 @@ pub(crate) const ROLES_CLAIM_KEY: &str = "nacos.plugin.auth.oidc.roles-claim";
 pub(crate) const ADMIN_VALUE_KEY: &str = "nacos.plugin.auth.oidc.admin-role";
 pub(crate) const CONSOLE_URL_KEY: &str = "nacre.auth.oidc.console-url";
 pub(crate) const USUAL_ROLES_CLAIM: &str = "roles";
-pub(crate) const USUAL_ADMIN_VALUE: &str = "nacos-admin";
 const GROUP_FILTER: &str = "(|(member={dn})(uniqueMember={dn})(memberUid={name}))";
 
 /// A role, and a group whose members get it.
@@ -74,6 +73,18 @@ settings! {
     }
 }
 
+/// A value in the claims of an identity provider that makes an admin.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct AdminValue {
+    pub(crate) text: String,
+    /// Whether no setting names it.
+    pub(crate) is_default: bool,
+}
+
+fn admin_value(given: &str) -> Result<AdminValue, String> {
+    text(given).map(|text| AdminValue { text, is_default: false })
+}
+
 settings! {
     /// How an identity provider is asked, and what its claims mean.
     pub(crate) struct OidcSettings {
@@ -84,7 +95,7 @@ settings! {
         pub(crate) name_claim: String = live(NAME_CLAIM_KEY, "preferred_username"), text;
         pub(crate) roles_claim: String = live(ROLES_CLAIM_KEY, USUAL_ROLES_CLAIM), text;
         /// The value of that claim that makes an admin.
-        pub(crate) admin_value: String = live(ADMIN_VALUE_KEY, USUAL_ADMIN_VALUE), text;
+        pub(crate) admin_value: AdminValue = live(ADMIN_VALUE_KEY, "nacos-admin"), admin_value;
         /// If this is empty, the values of the claim are names of roles.
         pub(crate) roles: Vec<GroupRole> = live("nacre.auth.oidc.roles", ""), roles;
         /// The address of the console as browsers see it. It ends with a slash.
@@ -124,7 +135,7 @@ impl OutsideSettings {
             sources.pass_over(LdapSettings::KEYS, &unless("ldap"));
         }
         if parts(&types).any(|one| one == "oidc") {
-            all.oidc.insert(OidcSettings::read(sources)?).warn(sources);
+            all.oidc = Some(OidcSettings::read(sources)?.checked(sources));
         } else {
             sources.pass_over(OidcSettings::KEYS, &unless("oidc"));
         }
@@ -139,18 +150,12 @@ impl OutsideSettings {
 }
 
 impl OidcSettings {
-    fn warn(&self, sources: &mut Sources) {
+    fn checked(mut self, sources: &mut Sources) -> Self {
         if is_exposed(&self.issuer) {
             sources.warnings.push(format!("{ISSUER_KEY} has no https, so the network can forge logins"));
         }
-        let has_own_groups = !self.roles.is_empty() || self.roles_claim != USUAL_ROLES_CLAIM;
-        let is_listed = self.roles.iter().any(|pair| pair.role == ADMIN_ROLE && pair.group == self.admin_value);
-        if has_own_groups && !is_listed && *sources.source(ADMIN_VALUE_KEY) == Source::Default {
-            sources.warnings.push(format!(
-                "whoever has a group {USUAL_ADMIN_VALUE} at the provider becomes an admin; name your own group of \
-                 admins in {ADMIN_VALUE_KEY}"
-            ));
-        }
+        self.admin_value.is_default = *sources.source(ADMIN_VALUE_KEY) == Source::Default;
+        self
     }
 }
 

@@ -210,8 +210,11 @@ test("the claims of other providers give their roles, or the log says what to do
     [{}, { roles: [{ name: "shop" }, { name: "old", isEnabled: false }] }, ["shop"], /logged in/],
     [{}, { hasgroups: true }, [], /in Entra ID, use app roles/],
     [{}, {}, [], /Dex needs the scope groups/],
-    [{}, { groups: ["nacos-admin"] }, ["ROLE_ADMIN"], /WARN.*makes this person an admin/],
-    [byEmail, { email: "joe@example.org", email_verified: true }, ["shop"], /WARN.*whoever has a group nacos-admin/],
+    [{}, { groups: ["nacos-admin"] }, [], /WARN.*only makes this person an admin if/],
+    [{ "nacre.auth.oidc.roles": "shop:a" }, { roles: ["a", "nacos-admin"] }, ["shop"], /WARN.*only makes this person an admin if/],
+    [{ "nacos.plugin.auth.oidc.admin-role": "nacos-admin" }, { groups: ["nacos-admin"] }, ["ROLE_ADMIN"], /logged in/],
+    [{ "nacos.plugin.auth.oidc.roles-claim": "groups" }, { groups: ["nacos-admin"] }, ["ROLE_ADMIN"], /logged in/],
+    [byEmail, { email: "joe@example.org", email_verified: true }, ["shop"], /logged in/],
     [byEmail, { email: "joe@example.org", email_verified: false }, [], /email_verified is false/],
   ]) {
     await restart(node, { ...provider.properties, ...more });
