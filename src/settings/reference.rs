@@ -28,7 +28,7 @@ fn properties() -> String {
         for line in paragraph.lines() {
             if let Some(section) = line.strip_prefix("#----- ") {
                 text += &format!("\n### {section}\n\n");
-                text += &table_head(&["property", "default", "live", "meaning", "also set by"]);
+                text += &table_head(&["property", "default", "meaning", "also set by"]);
             }
             let name = line.strip_prefix('#').and_then(|line| line.split_once('=')).map(|(name, _)| name);
             if let Some(key) = name.filter(|_| !comment.is_empty()).and_then(|name| undescribed.remove(name)) {
@@ -42,15 +42,14 @@ fn properties() -> String {
 
 fn row(key: &Key, comment: &str) -> String {
     let flag = flag_of(key);
-    // The table has columns for these two remarks.
-    let meaning = comment.trim_start_matches("Live. ").replace(&format!("Flag: {}.", flag.unwrap_or_default()), "");
-    let variable = names::variable(key.name);
-    let mut other_names: Vec<&str> = flag.into_iter().chain([variable.as_str()]).collect();
+    // The last column has the flag. It leaves out the variable that follows from the name.
+    let meaning = comment.replace(&format!("Flag: {}.", flag.unwrap_or_default()), "");
+    let mut other_names: Vec<&str> = flag.into_iter().collect();
     other_names.extend(VARIABLES.iter().filter(|variable| variable.key == key.name).map(|variable| variable.name));
     other_names.extend(names::of(key.name).into_iter().filter(|name| *name != key.name));
     let default = if key.default.is_empty() { String::new() } else { format!("`{}`", key.default) };
-    let live = if key.is_live { "yes" } else { "no" };
-    format!("| `{}` | {default} | {live} | {} | {} |\n", key.name, cell(&meaning), code_list(other_names))
+    assert_eq!(meaning.starts_with("Live. "), key.is_live, "the description of {} must say if it is live", key.name);
+    format!("| `{}` | {default} | {} | {} |\n", key.name, cell(&meaning), code_list(other_names))
 }
 
 fn flag_of(key: &Key) -> Option<&'static str> {

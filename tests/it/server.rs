@@ -367,7 +367,7 @@ impl Drop for Server {
             let unlisted = self.unlisted_files();
             assert!(
                 unlisted.is_empty(),
-                "src/guide/storage.md doesn't list these files in the data folder: {unlisted:?}"
+                "src/guide/internals/design.md doesn't list these files in the data folder: {unlisted:?}"
             );
         }
     }

@@ -8,10 +8,10 @@ use crate::auth::Area;
 use crate::auth::access::{Access, Action, Target};
 use crate::http::routes::left_out::LEFT_OUT;
 use crate::http::routes::{ALIASES, Route, is_at_or_below};
-use crate::settings::generated::check_guide;
+use crate::settings::generated::{check_guide, code_list};
 
 /// The table begins with this text, and ends at the next empty line.
-const HEAD: &str = "| path | methods and their permissions | area |\n|---|---|---|\n";
+const HEAD: &str = "| paths | methods and their permissions | area |\n|---|---|---|\n";
 
 fn right(route: &Route) -> String {
     let letter = |action| if action == Action::Read { "`r`" } else { "`w`" };
@@ -74,20 +74,35 @@ fn is_alias(route: &Route) -> bool {
     })
 }
 
+/// Returns the part of the API that has a path, such as `/v1/cs` or `/v3/admin/ns`. It is empty outside of the APIs.
+fn module(path: &str) -> Vec<&str> {
+    let depth = match path.split('/').nth(1) {
+        Some("v1" | "v2") => 2,
+        Some("v3") => 3,
+        _ => 0,
+    };
+    path.split('/').skip(1).take(depth).collect()
+}
+
+/// The paths of one module share a row if they have the same permissions.
 fn table() -> String {
     let mut paths: BTreeMap<_, Vec<&Route>> = BTreeMap::new();
     for route in ROUTES.iter().filter(|route| !is_alias(route)) {
         // The APIs of Nacos come before the pages of the console.
-        paths.entry((!route.path.starts_with("/v"), &*route.path)).or_default().push(route);
+        paths.entry((module(&route.path).is_empty(), &*route.path)).or_default().push(route);
     }
-    let mut table = HEAD.to_owned();
+    let mut rows: Vec<(Vec<&str>, String)> = Vec::new();
     for ((_, path), routes) in paths {
         let mut areas: Vec<String> = routes.iter().map(|route| area(route)).filter(|name| !name.is_empty()).collect();
         areas.dedup();
         let areas = if areas.len() > 1 { by_methods(&routes, area) } else { areas.concat() };
-        table += &format!("| `{path}` | {} | {areas} |\n", by_methods(&routes, right));
+        let cells = format!("{} | {areas}", by_methods(&routes, right));
+        match rows.iter_mut().find(|(siblings, known)| *known == cells && module(siblings[0]) == module(path)) {
+            Some((siblings, _)) => siblings.push(path),
+            None => rows.push((vec![path], cells)),
+        }
     }
-    table
+    rows.iter().fold(HEAD.to_owned(), |table, (paths, cells)| table + &format!("| {} | {cells} |\n", code_list(paths)))
 }
 
 #[test]

@@ -27,7 +27,7 @@ use crate::model::restart::{Restart, RestoreReport};
 use crate::model::{Instance, InstanceKey, Row, ServiceKey};
 use crate::net::server::Limits;
 use crate::settings;
-use crate::settings::generated::{cell, check_guide, code_list, table_head, with_part};
+use crate::settings::generated::{cell, check_guide, table_head, with_part};
 use crate::telemetry::process::ProcessUsage;
 
 /// What the page of metrics says about one of them.
@@ -134,10 +134,11 @@ fn find_declared(folder: &Path, declaration: &Regex, names: &mut Vec<String>) {
 }
 
 fn table(metrics: &BTreeMap<&str, Metric<'_>>, is_own: bool) -> String {
-    let mut text = table_head(&["metric", "type", "labels", "meaning"]);
+    let mut text = table_head(&["metric", "type", "meaning"]);
     for (name, Metric { kind, help, labels }) in metrics {
         if name.starts_with("nacre_") == is_own {
-            text += &format!("| `{name}` | {kind} | {} | {} |\n", code_list(labels), cell(help));
+            let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+            text += &format!("| `{name}{labels}` | {kind} | {} |\n", cell(help));
         }
     }
     text
