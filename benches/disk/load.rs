@@ -117,7 +117,9 @@ impl Load {
         let metadata =
             format!("preserved.heart.beat.timeout=999000,preserved.ip.delete.timeout=999000,a={}", "x".repeat(500));
         let body = format!("metadata={}", crate::client::encode(&metadata));
-        let target = format!("/nacos/v1/ns/instance?{service}&ephemeral={is_ephemeral}&ip=127.9.0.1&port=");
+        // A restored instance is presumed dead if another service registers its address, so each has its own.
+        let ip = if is_ephemeral { "127.9.0.1" } else { "127.9.0.2" };
+        let target = format!("/nacos/v1/ns/instance?{service}&ephemeral={is_ephemeral}&ip={ip}&port=");
         let load = ((Caller::new(self), VecDeque::new()), Some(CHURN_RATE), &self.is_over);
         let ((mut caller, registered), stats) = repeat(load, move |(caller, registered), number| {
             let port = (number % INSTANCES.1 + 1) as u64;
