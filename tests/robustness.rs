@@ -95,7 +95,7 @@ use tally::Tally;
 
 /// A seed mostly waits, so this many of them share a core.
 const SEEDS_PER_CORE: usize = 5;
-const CLUSTERS_PER_CORE: usize = 2;
+const CLUSTERS_PER_CORE: usize = 1;
 /// This variable names the program of the last release.
 const OLD_PROGRAM: &str = "OLD_PROGRAM";
 /// The first seeds begin at this distance, because the set-up takes most processor time.

@@ -24,6 +24,7 @@ use foldhash::HashSet;
 
 use super::checks::reach::Reach;
 use crate::model::address::ip_of;
+use crate::model::command::Presumption;
 use crate::model::{DEFAULT_DELETE_TIMEOUT_MS, Instance};
 use crate::registry::isolation::Finding;
 use crate::registry::{Registry, Slot};
@@ -150,16 +151,20 @@ impl Watch {
     fn suspect(&mut self, registry: &Registry) -> Phase {
         self.request_ms = registry.hearing().isolation.request_ms();
         let mut silent: Vec<_> = registry.services().iter().flat_map(|service| service.slots()).collect();
+        silent.retain(|slot| slot.is_remote() && !slot.is_spared());
+        // A node that has been cut off since its start has had no chance to hear those that only wait for their client.
+        // They count, but they are no reason for an isolation by themselves, because no caller gets them.
+        let has_had_request = registry.hearing().isolation.has_had_request();
+        let is_awaited = |slot: &mut Arc<Slot>| !has_had_request && slot.presumption() == Some(Presumption::Restored);
+        let awaited = silent.extract_if(.., is_awaited).count();
         // Without expiry, the instances of clients that have died long ago are still there.
         let is_recent = |slot: &Slot| slot.last_beat_ms() + DEFAULT_DELETE_TIMEOUT_MS >= self.request_ms;
-        silent.retain(|slot| {
-            slot.is_remote() && !slot.is_spared() && (slot.with(|known| known.healthy) || is_recent(slot))
-        });
+        silent.retain(|slot| slot.with(|known| known.healthy) || is_recent(slot));
         let port_of = |slot: &Slot| Some((ip_of(slot.ip())?, u16::try_from(slot.port()).ok().filter(|it| *it > 0)?));
         let machines: BTreeMap<_, _> = silent.iter().filter_map(|slot| port_of(slot)).collect();
         let addresses = machines.into_iter().map(SocketAddr::from).filter(|it| self.reach.allows(it.ip()));
         let addresses: Vec<_> = addresses.filter(|address| !is_own(*address)).take(MAX_TRIED).collect();
-        if silent.len() < MIN_SILENT || addresses.is_empty() {
+        if silent.len() + awaited < MIN_SILENT || addresses.is_empty() {
             return self.rule_out(registry);
         }
         registry.hearing().isolation.set(Finding::Suspected);

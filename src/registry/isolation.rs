@@ -69,11 +69,16 @@ impl Isolation {
             Ending::Off
         } else if self.has_timed_out.load(Relaxed) {
             Ending::TimeLimit
-        } else if self.request_ms() > self.began_ms.load(Relaxed) {
+        } else if self.has_had_request() {
             Ending::Well
         } else {
             Ending::Restart
         }
+    }
+
+    /// Whether another machine has sent a request in this run.
+    pub(crate) fn has_had_request(&self) -> bool {
+        self.request_ms() > self.began_ms.load(Relaxed)
     }
 
     pub(crate) fn ended_ms(&self) -> u64 {

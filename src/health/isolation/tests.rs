@@ -2,6 +2,7 @@ use super::*;
 use crate::commit::direct;
 use crate::health::expiry::Expiry;
 use crate::model::InstanceKey;
+use crate::model::command::Command;
 use crate::model::fact::Stamp;
 use crate::model::fixtures::{instance_row, key};
 use crate::model::journal::Ending;
@@ -128,14 +129,34 @@ fn a_link_that_fails_again_and_again_keeps_no_dead_instance() {
     assert_eq!(node.loses(&remote(0), &[]), 100 + 16);
 }
 
-#[test]
-fn a_node_that_has_heard_nobody_since_its_start_can_be_isolated() {
+/// Returns a node that has restored three remote instances, and presumes the last ones dead.
+fn restarted(presumed: usize) -> Node {
     let mut node = Node::with(0);
     node.registry = Registry::default();
     node.registry.begin(START_MS);
     node.watch = Watch { answers: |_| false, ..Watch::new(&node.registry, Reach::default(), 100_000) };
     (0..3).for_each(|number| node.add(&remote(number), true, 0));
-    assert_eq!(node.loses(&remote(0), &[60]), 60 + 16);
+    for key in (3 - presumed..3).map(remote) {
+        let presume = Command::Presume { key, last_beat_ms: 0, cause: Presumption::Restored };
+        direct::carry_out(&node.registry, presume, Stamp::default(), START_MS).outcome.unwrap();
+    }
+    node
+}
+
+#[test]
+fn a_node_that_has_heard_nobody_since_its_start_can_be_isolated() {
+    assert_eq!(restarted(0).loses(&remote(0), &[60]), 60 + 16);
+    assert_eq!(restarted(2).loses(&remote(0), &[60]), 60 + 16, "those that wait for their client count too");
+}
+
+#[test]
+fn instances_that_wait_for_their_client_cause_no_other_isolation() {
+    assert_eq!(restarted(2).loses(&remote(0), &[1]), 16, "the node has had a network");
+    let mut node = restarted(3);
+    while node.registry.find(&remote(0)).is_some() {
+        node.tick();
+        assert!(!node.registry.hearing().isolation.is_isolated(), "after a long downtime, no caller loses anything");
+    }
 }
 
 #[test]
