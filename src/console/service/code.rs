@@ -56,7 +56,7 @@ String answer = restTemplate.getForObject(«url», String.class);
 
 const DUBBO: Client = Client {
     name: "Dubbo",
-    code: r#"// org.apache.dubbo:dubbo:3.3.5 and com.alibaba.nacos:nacos-client:2.5.1
+    code: r#"// org.apache.dubbo:dubbo:3.3.7 and com.alibaba.nacos:nacos-client:2.5.1
 ReferenceConfig<«interface»> reference = new ReferenceConfig<>();
 reference.setApplication(new ApplicationConfig("my-client"));
 reference.setRegistry(new RegistryConfig(«registry»));
