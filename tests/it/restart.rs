@@ -6,14 +6,17 @@
 //! seconds to wait before memory is measured again.
 
 use std::io::ErrorKind;
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::abilities::has_proc;
+use crate::abilities::{has_proc, lacks_proc};
 use crate::client::{Answer, Client, form};
 use crate::population::{Population, beat_slot, is_beat_ok, list_target, listed, say, setting};
+use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::wait::{require, wait_until};
 
 const INSTANCES: u64 = 20_000;
 const SERVICES: u64 = 2_000;
@@ -114,6 +117,38 @@ fn the_first_list_after_a_kill_is_complete() {
         assert!(is_beat_ok(&answer), "{}", answer.text());
     });
     people.assert_listed(&server);
+}
+
+/// Returns the most memory that a node has in the next five seconds, in KiB.
+fn memory_at_rest(server: &Server) -> u64 {
+    let readings = (0..10).map(|_| {
+        thread::sleep(Duration::from_millis(500));
+        server.memory_kib("RssAnon")
+    });
+    readings.max().expect("a reading")
+}
+
+/// The reference is the same node with an allocator that returns all memory at once.
+#[test]
+fn an_idle_node_returns_the_memory_of_its_restore() {
+    if lacks_proc() {
+        return;
+    }
+    let mut server = Server::start(&[]);
+    let load = "load --scenario config-read --configurations 100000 --duration 1s --keep --server";
+    succeed(nacre().args(load.split(' ')).arg(format!("http://{}", server.address())));
+    server.kill9();
+    let mut reference = Server::stopped(&[], |home| {
+        succeed(Command::new("cp").arg("-R").arg(server.home().join("data")).arg(home));
+    });
+    reference.set_variable("MIMALLOC_PURGE_DELAY", "0");
+    reference.restart();
+    server.restart();
+    let limit = memory_at_rest(&reference) * 115 / 100;
+    wait_until(Duration::from_secs(60), "the unused memory is returned", || {
+        let memory = memory_at_rest(&server);
+        require(memory <= limit, (memory, limit))
+    });
 }
 
 fn parameters(port: u64, ephemeral: bool, healthy: bool) -> String {
