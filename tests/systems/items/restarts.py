@@ -5,6 +5,7 @@ has begun, and the others at a random moment.
 """
 
 import random
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +34,8 @@ EXPECTED_WARNINGS = ["nacre.backup.dir is on the same disk"]
 MAX_GENERATIONS = 3
 # These are the two latest backups, one that waits to be verified, one from before midnight, and a draft.
 MAX_BACKUP_FILES = 5
+# An orderly stop writes an interim backup, and the manual promises that no more than these are kept.
+MAX_INTERIM_BACKUPS = 5
 
 
 def generations(node):
@@ -115,6 +118,13 @@ def check_tidy(node):
     that(len({name.split("-")[2] for name in backups}) == 1, f"a restart has begun a new series: {backups}")
 
 
+def check_number_of_backups(node):
+    files = {path.name for path in node.home.glob("backups/*")}
+    interim = files & set(re.findall(r"(nacre-[\w-]+\.jsonl) .* is_interim=true", node.log.read_text()))
+    that(len(interim) <= MAX_INTERIM_BACKUPS, f"interim backups pile up: {sorted(interim)}")
+    that(len(files - interim) <= MAX_BACKUP_FILES, f"backups pile up: {sorted(files - interim)}")
+
+
 def survive(place, end):
     node = place.started(properties=PROPERTIES)
     stop_health_checks(node)
@@ -124,8 +134,7 @@ def survive(place, end):
         compactions += end_under_load(node, writers, end, during_compaction=number % 2 == 0)
         interrupted += len(generations(node)) > 1
         that(len(generations(node)) <= MAX_GENERATIONS, f"generations pile up: {generations(node)}")
-        backups = [path.name for path in node.home.glob("backups/*")]
-        that(len(backups) <= MAX_BACKUP_FILES, f"backups pile up: {backups}")
+        check_number_of_backups(node)
         place.wine.drop_orphans()
         start([node], place.windows)
         node.check_undamaged()
