@@ -27,6 +27,7 @@ async fn a_push_only_fails_without_its_acknowledgement() {
     let (server, port) = Server::with_grpc(&[], OPENED);
     let failed = || Page::of(&server).monitor("naming", "failedPush");
     let mut client = Client::connect(port).await;
+    client.answers = false;
     client.subscribe("s").await;
     let mut pushes = Vec::new();
     for instance in 1..=3 {
@@ -38,6 +39,7 @@ async fn a_push_only_fails_without_its_acknowledgement() {
         client.send("NotifySubscriberResponse", &json!({"resultCode": 200, "requestId": push["requestId"]}));
     }
     client.receive().await.unwrap();
+    wait_for_value(PATIENCE, "the acknowledgements", 1.0, || Page::of(&server).get("nacre_push_awaited"));
     drop(client);
     wait_for_value(PATIENCE, "the last push", 1.0, failed);
 }
