@@ -2,6 +2,7 @@
 //!
 //! Each is the shortest form of a story that `tests/robustness` can tell. A step of the clock stands for a long wait.
 
+use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::json;
@@ -11,10 +12,12 @@ use crate::grpc::client::{Client, instance_request};
 use crate::machine::Machine;
 use crate::presumed::{LASTING, beat, offered, register_three};
 use crate::requests::{Requests, instance_target};
-use crate::server::Server;
+use crate::server::{Server, free_port};
 use crate::wait::wait_for_condition;
 
 const PATIENCE: Duration = Duration::from_secs(30);
+/// The node probes the port of an instance without a client several times in this span.
+const PROBES: Duration = Duration::from_secs(3);
 
 /// Starts a node on a machine of its own, with three instances that are on the disk.
 fn start(flags: &[&str]) -> Option<(Machine, Server)> {
@@ -99,6 +102,36 @@ async fn a_repeated_deregistration_removes_the_batch_that_a_full_disk_has_kept()
     server.wait_ready().unwrap();
     client.succeed("InstanceRequest", removal).await;
     assert_eq!(client.list("g").await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_open_port_brings_nothing_back_that_was_removed_on_a_full_disk() {
+    let Some((machine, mut server)) = start(&[]) else { return };
+    let port = server.enable_grpc();
+    server.set_variable("NACRE_GRPC_RETURN_MS", "600000");
+    server.crash();
+    let address = ("127.0.0.1", free_port());
+    let (process, instance) = (TcpListener::bind(address).unwrap(), json!({"ip": address.0, "port": address.1}));
+    let mut client = Client::connect(port).await;
+    client.register_with("g", instance.clone()).await;
+    // No request shows when the node has stored that its probe was accepted.
+    process.accept().unwrap();
+    tokio::time::sleep(PROBES).await;
+    server.kill9();
+    drop(process);
+    machine.fill_disk(0);
+    start_at(&machine, &mut server, 0);
+    server.wait_for_output("an instance was removed, because its process has ended");
+    server.wait_for_text(PATIENCE, "/v1/ns/operator/metrics?onlyStatus=false", "\"instanceCount\":3");
+
+    server.kill9();
+    let _other_process = TcpListener::bind(address).unwrap();
+    start_at(&machine, &mut server, 0);
+    tokio::time::sleep(PROBES).await;
+    let mut client = Client::connect(port).await;
+    assert_eq!(client.list("g").await, [""; 0]);
+    client.register_with("g", instance).await;
+    assert_eq!(client.list("g").await.len(), 1);
 }
 
 #[test]

@@ -177,12 +177,11 @@ impl Note {
                 let is_unlogged = key.ephemeral && super::is_flag_stale(new);
                 Some((hash, standing.or(if is_unlogged { Some(Verdict::Unhealthy) } else { None })))
             }
-            // A crash would undo what the node has removed by itself.
+            // A crash would undo what the node has removed by itself. Only the client may bring that back, not its port.
             Step::Row { found: Lookup { service: Some(service), slot: Some(slot) }, source, .. }
                 if !is_durable && slot.is_ephemeral() && !matches!(source, Source::Request { .. }) =>
             {
-                let hash = hash_of(service, slot);
-                Some((hash, self.verdict(hash).or(Some(Verdict::Dead(Presumption::Restored)))))
+                Some((hash_of(service, slot), Some(Verdict::Dead(Presumption::Restored))))
             }
             _ => None,
         }
