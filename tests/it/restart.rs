@@ -6,12 +6,12 @@
 //! seconds to wait before memory is measured again.
 
 use std::io::ErrorKind;
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::abilities::{has_proc, lacks_proc};
 use crate::client::{Answer, Client, form};
+use crate::files::copy_folder;
 use crate::population::{Population, beat_slot, is_beat_ok, list_target, listed, say, setting};
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
@@ -138,9 +138,7 @@ fn an_idle_node_returns_the_memory_of_its_restore() {
     let load = "load --scenario config-read --configurations 100000 --duration 1s --keep --server";
     succeed(nacre().args(load.split(' ')).arg(format!("http://{}", server.address())));
     server.kill9();
-    let mut reference = Server::stopped(&[], |home| {
-        succeed(Command::new("cp").arg("-R").arg(server.home().join("data")).arg(home));
-    });
+    let mut reference = Server::stopped(&[], |home| copy_folder(&server.home(), home));
     reference.set_variable("MIMALLOC_PURGE_DELAY", "0");
     reference.restart();
     server.restart();

@@ -114,7 +114,7 @@ async fn an_open_port_brings_nothing_back_that_was_removed_on_a_full_disk() {
     let (process, instance) = (TcpListener::bind(address).unwrap(), json!({"ip": address.0, "port": address.1}));
     let mut client = Client::connect(port).await;
     client.register_with("g", instance.clone()).await;
-    // No request shows when the node has stored that its probe was accepted.
+    // The node only trusts a refusal from a port that it has seen open. No request shows when it has stored that.
     process.accept().unwrap();
     tokio::time::sleep(PROBES).await;
     server.kill9();
@@ -122,6 +122,7 @@ async fn an_open_port_brings_nothing_back_that_was_removed_on_a_full_disk() {
     machine.fill_disk(0);
     start_at(&machine, &mut server, 0);
     server.wait_for_output("an instance was removed, because its process has ended");
+    // Only the three instances of `start` are left.
     server.wait_for_text(PATIENCE, "/v1/ns/operator/metrics?onlyStatus=false", "\"instanceCount\":3");
 
     server.kill9();
