@@ -39,7 +39,7 @@ PASSWORD = "correct-horse-battery"
 LIMIT_S = 60
 # Some clients also poll, but only once a minute. So only a push arrives within this time.
 PUSH_LIMIT_S = 20
-# The client for Go loses a notification that arrives while it handles the one before.
+# The client for Go loses a notification that arrives while it begins to listen, or handles the one before.
 PAUSE_S = 1
 
 
@@ -145,12 +145,13 @@ class Story:
             return None if text in heard else f"the listener has heard {heard}, not {text!r}"
 
         try:
+            # The listener finds the first text when it begins to listen. The second can only be pushed.
+            that(await ask("publish", text="first") is True, "the first text is refused")
             await ask("listen")
-            # A listener may find the first text when it begins to listen. The second can only be pushed.
-            for text in ("first", "second"):
-                that(await ask("publish", text=text) is True, f"the {text} text is refused")
-                await eventually(PUSH_LIMIT_S, lambda text=text: has_heard(text))
-                await asyncio.sleep(PAUSE_S)
+            await eventually(PUSH_LIMIT_S, lambda: has_heard("first"))
+            await asyncio.sleep(PAUSE_S)
+            that(await ask("publish", text="second") is True, "the second text is refused")
+            await eventually(PUSH_LIMIT_S, lambda: has_heard("second"))
             that((got := await ask("read")) == "second", f"the client reads {got!r}")
         finally:
             await program.kill()
