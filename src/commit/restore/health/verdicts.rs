@@ -177,7 +177,8 @@ impl Note {
                 let is_unlogged = key.ephemeral && super::is_flag_stale(new);
                 Some((hash, standing.or(if is_unlogged { Some(Verdict::Unhealthy) } else { None })))
             }
-            // A crash would undo what the node has removed by itself. Only the client may bring that back, not its port.
+            // The log lacks this removal by the node itself, so a crash would restore the instance. The verdict hides
+            // it until its client returns. An open port is not enough, because another process may have opened it.
             Step::Row { found: Lookup { service: Some(service), slot: Some(slot) }, source, .. }
                 if !is_durable && slot.is_ephemeral() && !matches!(source, Source::Request { .. }) =>
             {
