@@ -134,7 +134,7 @@ spec:
               app.kubernetes.io/name: nacre
       containers:
         - name: nacre
-          image: registry.example/nacre:0.8.0
+          image: registry.example/nacre:0.9.0
           # Passwords and keys belong in these Secrets. Their keys are environment variables, such as
           # NACRE_AUTH_ADMIN_PASSWORD. The later Secret wins.
           envFrom:

@@ -34,7 +34,7 @@
     <dependency>
       <groupId>nacre</groupId>
       <artifactId>nacre-junit</artifactId>
-      <version>0.8.0</version>
+      <version>0.9.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

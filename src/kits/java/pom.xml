@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>nacre</groupId>
   <artifactId>nacre-junit</artifactId>
-  <version>0.8.0</version>
+  <version>0.9.0</version>
   <description>Gives each test a real server for Nacos clients, which it can make fail</description>
   <licenses>
     <license>

@@ -14,7 +14,7 @@
     <dependency>
       <groupId>nacre</groupId>
       <artifactId>nacre-junit</artifactId>
-      <version>0.8.0</version>
+      <version>0.9.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
