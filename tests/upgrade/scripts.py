@@ -5,29 +5,29 @@ other, the script names a *remedy* for the one that has given way. It gets that 
 program, and the upgrade steps in the changelog must name it.
 """
 
+import base64
 import contextlib
 import http.client
 import http.server
 import json
 import os
 import signal
+import socket
 import sqlite3
 import subprocess
 import tempfile
 import threading
-import time
 from pathlib import Path
 from urllib.parse import urlencode
 
+from cluster import repeating
 from content import LASTING
 from nodes import LIMIT_S, Failure, Node, eventually, free_ports, start, target, temporary_nodes, that, wait_up
 from programs import ROOT, releases
 
 OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6 = "136ca71", "506a8ca", "70c3d18", "b7c709f", "474a746"
-OF_0_7 = "59e1c34"
+OF_0_7, OF_0_8 = "59e1c34", "9293003"
 UP_TO_0_7 = [OF_0_2, OF_0_3, OF_0_4, OF_0_5, OF_0_6, OF_0_7]
-# A node has written a miss after this time.
-MISS_S = 5
 SCRIPTS = []
 
 
@@ -64,6 +64,11 @@ class Desk:
 
     def node(self, properties=""):
         return self.nodes(1, properties)[0]
+
+    def released_node(self):
+        [node] = self.stack.enter_context(temporary_nodes(free_ports(1), ""))
+        start([node], self.released_program)
+        return node
 
     def write(self, files):
         for name, text in files.items():
@@ -137,7 +142,7 @@ def pull_over_a_comment(desk):
 @script()
 def copy_a_server(desk):
     """The folder is from the release. Release 0.3.0 leaves the key of a library behind, which is a fault."""
-    old, new = desk.node(), desk.node()
+    old, new = desk.released_node(), desk.node()
     publish(old, "a")
     publish(old, "rules", agent="Nacos-Java-Client:v1.4.8")
     codes = [desk.configs(old, "pull", "shop", program=desk.released_program), desk.configs(new, "apply", "shop", "-y")]
@@ -172,7 +177,7 @@ def apply_after_pulling_a_namespace(desk):
     return [pulled, desk.configs(node, "apply", "shop", "--yes", *desk.remedy), texts(node), texts(node, "dev")]
 
 
-@script()
+@script(since=OF_0_3)
 def the_released_command_applies_to_the_node(desk):
     node = desk.node()
     publish(node, "a")
@@ -183,10 +188,9 @@ def the_released_command_applies_to_the_node(desk):
     return [codes, texts(node)]
 
 
-@script(since=OF_0_3)
+@script(since=OF_0_8)
 def the_command_applies_to_a_released_node(desk):
-    [node] = desk.stack.enter_context(temporary_nodes(free_ports(1), ""))
-    start([node], desk.released_program)
+    node = desk.released_node()
     publish(node, "a", tenant="dev")
     publish(node, "rules", agent="Nacos-Java-Client:v1.4.8", tenant="dev")
     pulled = desk.configs(node, "pull", "shop", "-n", "dev")
@@ -216,7 +220,7 @@ def preload_loose_files_beside_a_group(desk):
 
 
 def pull_a_group(desk, group):
-    node = desk.node()
+    node = desk.released_node()
     publish(node, "a", group=group)
     that(desk.configs(node, "pull", ".", program=desk.released_program) == 0, "the pull fails")
 
@@ -348,37 +352,33 @@ def register_while_the_only_peer_hangs(desk):
     return [weights, [] if desk.is_release(OF_0_3) else refusals]
 
 
-def cause_a_miss(desk, node):
+def cause_a_miss(node):
     node.call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1)
     node.hosts("SHOP@@orders")
-    if desk.is_release(OF_0_2) or desk.remedy:
-        # There is no entry to wait for.
-        time.sleep(MISS_S)
-    else:
-        eventually(lambda: that(node.get("journal", kind="miss")["entries"], "the journal has no miss"))
+    eventually(lambda: that(node.get("journal", kind="miss")["entries"], "the journal has no miss"))
 
 
-@script()
+@script(since=OF_0_3)
 def the_released_command_reads_a_journal_with_a_miss(desk):
     node = desk.node()
-    cause_a_miss(desk, node)
+    cause_a_miss(node)
     done = desk.run("journal", "--server", f"127.0.0.1:{node.port}", program=desk.released_program)
     has_miss = "miss public/SHOP/orders requested" in done.stdout
-    return [done.returncode, "orders registered" in done.stdout, has_miss or desk.is_release(OF_0_2)]
+    return [done.returncode, "orders registered" in done.stdout, has_miss]
 
 
 @script(since=OF_0_3)
 def the_command_prints_a_miss_as_json(desk):
     node = desk.node()
-    cause_a_miss(desk, node)
+    cause_a_miss(node)
     lines = desk.run("journal", "--server", f"127.0.0.1:{node.port}", "--json").stdout.splitlines()
     return [entry["near"] for entry in map(json.loads, lines) if entry["kind"] == "miss"]
 
 
-@script(remedies={OF_0_2: "nacre.journal.max-version=1"})
+@script(since=OF_0_3)
 def the_released_command_reads_the_file_of_the_journal(desk):
-    node = desk.node("".join(desk.remedy))
-    cause_a_miss(desk, node)
+    node = desk.node()
+    cause_a_miss(node)
     node.stop()
     done = desk.run("journal", "--data-dir", node.data, program=desk.released_program)
     with contextlib.closing(sqlite3.connect(node.data / "journal.db")) as file:
@@ -534,10 +534,15 @@ def wait_for_listeners_and_deliveries(desk):
     return seen + [(answer["ok"], answer["delivered"], answer["limitMs"]) for answer in answers]
 
 
+def without_time(fields):
+    """The beginning of a maintenance differs between two runs."""
+    return {name: value for name, value in fields.items() if name != "sinceMs"}
+
+
 def ask_as_json(desk, node, line):
     """Returns the exit code of a command about a running node, and its result if it has printed one."""
     done = desk.run(*line.split(), "--server", f"127.0.0.1:{node.port}", "--json")
-    return done.returncode, json.loads(done.stdout or "null")
+    return done.returncode, json.loads(done.stdout or "null", object_hook=without_time)
 
 
 def node_with_a_shop(desk):
@@ -600,6 +605,114 @@ def the_released_commands_take_an_instance_of_the_node_offline(desk):
     server = ["--server", f"127.0.0.1:{node.port}"]
     codes = [desk.run(*line.split(), *server, program=desk.released_program).returncode for line in lines]
     return [codes, [host["port"] for host in node.hosts("orders")]]
+
+
+def run_at(desk, node, line, program=None):
+    return desk.run(*line.split(), "--server", f"127.0.0.1:{node.port}", program=program)
+
+
+def listed_ports(node, namespace="public"):
+    return sorted(host["port"] for host in node.hosts("orders", namespace))
+
+
+@script(since=OF_0_8)
+def keep_a_machine_offline_through_a_restart(desk):
+    node = node_with_a_shop(desk)
+    seen = [run_at(desk, node, "offline 127.0.0.1 --namespace * --reason kernel").returncode]
+    node.call("DELETE", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1)
+    node.call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1, metadata=LASTING)
+    _, status = ask_as_json(desk, node, "status")
+    seen.append([(one["ip"], one["port"], one["reason"]) for one in status["maintenances"]])
+    for line in ["online 127.0.0.1 -n dev", "online 127.0.0.1 --namespace *", "offline 127.0.0.1:2 --until-restart"]:
+        seen += [listed_ports(node), listed_ports(node, "7f"), line, ask_as_json(desk, node, line)]
+    return [*seen, listed_ports(node)]
+
+
+@script(since=OF_0_8)
+def deploy_without_failed_calls(desk):
+    node = desk.node()
+    port = desk.stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+    instance = {"serviceName": "orders", "ip": "127.0.0.1", "metadata": LASTING}
+    for one in (port, 1):
+        node.call("POST", "ns/instance", **instance, port=one)
+
+    def run(line):
+        return [run_at(desk, node, line).returncode, len(node.hosts("orders"))]
+
+    offline = "offline --wait --settle 0s 127.0.0.1"
+    seen = [run(f"{offline}:{port}"), run(f"{offline}:1"), run(f"online 127.0.0.1:{port} --wait --timeout 1s")]
+    with repeating(lambda: node.call("PUT", "ns/instance/beat", **instance, port=port)):
+        seen.append(run(f"online 127.0.0.1:{port} --wait"))
+    return [*seen, run(f"{offline} --force")]
+
+
+@script(since=OF_0_8)
+def move_a_password_out_of_git(desk):
+    node = desk.node(f"nacre.secrets.key={base64.b64encode(bytes(range(32))).decode()}")
+    desk.write({"shop/G/a.yaml": 'host: "${nacre.value.host}"\npassword: "${nacre.value.password}"'})
+    seen = [desk.configs(node, "apply", "shop", "--yes")]
+    for line in ["set host shared --shared", "set host own", "set password first --secret"]:
+        seen += [line, run_at(desk, node, f"values {line}").returncode]
+    seen.append(desk.configs(node, "apply", "shop", "--yes"))
+    code, result = ask_as_json(desk, node, "values set password second")
+    seen += [code, result["secret"], result["configurations"]]
+    for line in ["remove host", "remove host --force", "remove unknown", "reseal"]:
+        seen += [line, ask_as_json(desk, node, f"values {line}")]
+    code, values = ask_as_json(desk, node, "values list")
+    seen += [code, [[value[name] for name in ("name", "kind", "text", "usedBy")] for value in values]]
+    masked = run_at(desk, node, "configs get G/a.yaml --filled").stdout
+    return [*seen, masked, node.call("GET", "cs/configs", dataId="a.yaml", group="G")]
+
+
+@script(since=OF_0_8)
+def roll_a_configuration_back(desk):
+    node = desk.node()
+    for text in ("a: 1", "a: 2"):
+        publish(node, "a", content=text)
+    code, versions = ask_as_json(desk, node, "configs history G/a")
+    seen = [code, [[one[name] for name in ("change", "size", "isCurrent")] for one in versions]]
+    first = versions[-1]["version"]
+    for line in [f"rollback G/a {first}", f"rollback G/a {first} --yes --wait", "rollback G/a 99 -y", "history G/b"]:
+        seen += [desk.configs(node, *line.split()), texts(node)]
+    return [*seen, ask_as_json(desk, node, "configs listeners a --group G")]
+
+
+@script(since=OF_0_8)
+def restore_a_backup(desk):
+    stopped_node_at_the_desk(desk)
+    lines = ["export backup.jsonl", "restore --empty --yes", "restore backup.jsonl", "restore missing.jsonl --yes"]
+    codes = [desk.run("store", *line.split()).returncode for line in [*lines, "restore backup.jsonl --yes"]]
+    [node] = desk.stack.enter_context(temporary_nodes(free_ports(1), f"nacre.data-dir={desk.folder / 'data'}"))
+    start([node], desk.program)
+    return [codes, texts(node), ask_as_json(desk, node, "status")[1]["lastRestore"]["action"]]
+
+
+@script(since=OF_0_8)
+def find_a_node_by_its_home(desk):
+    node = node_with_a_shop(desk)
+    desk.write({"home/conf/application.properties": f"server.port={node.port}"})
+    lines = ["status", "services", "values list", "configs get G/a.yaml", "offline 127.0.0.1:2", "online 127.0.0.1:2"]
+    return [desk.run(*line.split(), "--home", "home").returncode for line in lines]
+
+
+def use_the_commands_of_0_8(desk, node, program):
+    node.call("POST", "ns/instance", serviceName="orders", ip="127.0.0.1", port=1, metadata=LASTING)
+    for text in ("a: 1", "a: 2"):
+        publish(node, "a", content=text)
+    first = node.get("cs/history/versions", dataId="a", group="G")[-1]["version"]
+    lines = ["status", "values set host db", "values list", "values remove host", "configs history G/a"]
+    lines += [f"configs rollback G/a {first} -y", "configs listeners G/a", "offline 127.0.0.1:1", "online 127.0.0.1:1"]
+    return [(run_at(desk, node, line, program).returncode, listed_ports(node), texts(node)) for line in lines]
+
+
+@script(since=OF_0_8)
+def the_released_commands_change_the_node(desk):
+    return use_the_commands_of_0_8(desk, desk.node(), desk.released_program)
+
+
+@script(since=OF_0_8)
+def the_commands_change_a_released_node(desk):
+    return use_the_commands_of_0_8(desk, desk.released_node(), desk.program)
 
 
 def scripts_of(release):
