@@ -24,12 +24,14 @@ cluster and then killed. tests/it/cluster/raft/lost.rs opens it.
 From 0.7.0 on, troubles-stopped.tar.gz and troubles-killed.tar.gz have a single node after the story of troubles.py.
 They contain no backups and no answers.
 
-`make_data.py --access PROGRAM` writes only tests/upgrade/data/access/killed.tar.gz, which has a single node after the
-story of access.py.
+From 0.8.0 on, there are three more archives. The folders of the same names in tests/upgrade/data/ have such data from
+before that release.
 
-`make_data.py --restored PROGRAM` writes only tests/upgrade/data/restored/stopped.tar.gz. It has the `data` of a node
-that was restored, and then wrote a regular and five interim `backups`. In `interrupted`, a restore of the latest one
-was killed while it moved the old files aside. This needs strace.
+    access.tar.gz     A single node was killed after the story of access.py.
+    verdicts.tar.gz   A single node was killed after the story of verdicts.py.
+    restored.tar.gz   It has the `data` of a node that was restored, and then wrote a regular and five interim
+                      `backups`. In `interrupted`, a restore of the latest one was killed while it moved the old files
+                      aside. This needs strace.
 
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
@@ -53,6 +55,7 @@ import outsiders
 import overrides
 import side_files
 import troubles
+import verdicts
 from content import EARLY, EPHEMERAL, LATE, NAMESPACES
 from nodes import Failure, eventually, start, temporary_nodes, that, wait_up
 from programs import HERE, Release, releases
@@ -232,7 +235,7 @@ def make_troubles(release, program, end):
         pack_story(release, f"troubles-{end}", node, properties, expected)
 
 
-def make_access(program):
+def make_access(release, program):
     with temporary_nodes(PORTS[:1], f"{PROPERTIES}nacre.auth.admin.password={content.ADMIN_PASSWORD}") as nodes:
         [node] = nodes
         start(nodes, program)
@@ -241,10 +244,22 @@ def make_access(program):
         access.add_an_instance_after_a_password(node)
         node.kill()
         expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "cookies": cookies}
-        pack_story(Release("access", 5), "killed", node, PROPERTIES, expected)
+        pack_story(release, "access", node, PROPERTIES, expected)
 
 
-def make_restored(program):
+def make_verdicts(release, program):
+    with temporary_nodes(PORTS[:1], f"{PROPERTIES}nacre.auth.admin.password={content.ADMIN_PASSWORD}") as nodes:
+        [node] = nodes
+        start(nodes, program)
+        eventually(log_in, nodes)
+        verdicts.cause_all(node)
+        time.sleep(SETTLE_S)
+        node.kill()
+        expected = {"token": node.token, "logins": {"nacos": content.ADMIN_PASSWORD}, "ended_s": int(time.time())}
+        pack_story(release, "verdicts", node, PROPERTIES, expected)
+
+
+def make_restored(release, program):
     def save(content):
         start(nodes, program)
         node.call("POST", "cs/configs", dataId="orders", group="G", content=content)
@@ -268,7 +283,7 @@ def make_restored(program):
         subprocess.run([*killing, *restore, folder / "backups"], check=False)
         that((node.data / "restore.ready/old/CURRENT").exists(), "the restore was not killed in its middle")
         shutil.copytree(node.data, folder / "interrupted")
-        pack(Release("restored", 5), "stopped", folder, ".")
+        pack(release, "restored", folder, ".")
 
 
 def pack_story(release, name, node, properties, expected):
@@ -284,15 +299,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
     parser.add_argument("--name", help="the folder for --unreleased, if the level has grown since its first data")
-    parser.add_argument("--access", type=Path, metavar="PROGRAM")
-    parser.add_argument("--restored", type=Path, metavar="PROGRAM")
     arguments = parser.parse_args()
-    if arguments.restored:
-        make_restored(arguments.restored.resolve())
-        return
-    if arguments.access:
-        make_access(arguments.access.resolve())
-        return
     if program := arguments.unreleased:
         program = program.resolve()
         level = int(re.search(r"format level (\d+)", subprocess.check_output([program, "--version"], text=True))[1])
@@ -309,6 +316,9 @@ def main():
     make_dismissed(release, program)
     for end in ("stopped", "killed"):
         make_troubles(release, program, end)
+    make_access(release, program)
+    make_verdicts(release, program)
+    make_restored(release, program)
 
 
 if __name__ == "__main__":

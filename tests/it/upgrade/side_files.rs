@@ -1,19 +1,22 @@
 //! Opens what releases from 0.3.0 on keep beside their store: a journal of version 2, the ages of the history, timed
 //! backups, and the note about unhealthy instances. From 0.4.0 on, the journal of a killed node has its last entries in
 //! its backlog, and a series of backups is paused. From 0.5.0 on, a single node has the file `presumed-dead`.
-//! `tests/upgrade/side_files.py` lets a node write these files.
+//! `tests/upgrade/side_files.py` lets a node write these files. From 0.8.0 on, a restore leaves `restored.json`.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde_json::{Value, json};
 
 use super::{ARCHIVES, Archive, Expected, LIMIT, YEAR_MS, archives, archives_of, replay, reread, write_new};
 use crate::client::encode;
 use crate::cluster::trio::Trio;
-use crate::files::contents;
+use crate::files::{contents, copy_folder};
 use crate::presumed::LASTING;
+use crate::program::succeed;
+use crate::requests::Requests;
 use crate::server::Server;
 use crate::wait::{wait_for_condition, wait_for_value, wait_until};
 
@@ -123,7 +126,7 @@ const SCARCE: &str = "namespaceId=scarce&serviceName=orders&clusterName=c-1&ip=1
 
 /// Unpacks the single nodes of the releases that store their incidents, and whose values an instance has.
 fn since_release_0_6() -> impl Iterator<Item = Archive> {
-    SINGLE_NODES.into_iter().flat_map(|name| archives_of(["474a746 5", "59e1c34 5"].into_iter(), name))
+    SINGLE_NODES.into_iter().flat_map(|name| archives_of(["474a746 5", "59e1c34 5", "9293003 6"].into_iter(), name))
 }
 
 #[test]
@@ -182,6 +185,19 @@ fn the_series_of_timed_backups_goes_on() {
 #[test]
 fn a_paused_series_of_backups_goes_on_when_its_files_are_back() {
     assert_series_goes_on("paused-backups");
+}
+
+/// In the folder `interrupted`, the restore was killed, so the start has to finish it.
+#[test]
+fn a_restored_node_says_so_and_has_its_data() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/9293003/restored.tar.gz");
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(folder.path()));
+    for name in ["data", "interrupted"] {
+        let server = Server::start_with(&[], |home| copy_folder(&folder.path().join(name), &home.join("data")));
+        assert_eq!(server.configuration("orders").text(), "version 4", "{name}");
+        assert_eq!(server.fetch_json("/v1/status")["lastRestore"]["action"], "restored", "{name}");
+    }
 }
 
 /// Checks each archive that has a folder of backups with this name.

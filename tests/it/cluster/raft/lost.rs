@@ -141,6 +141,11 @@ fn a_dismissal_of_release_0_7_counts_and_keeps_its_data() {
     assert_opens_dismissed("59e1c34/dismissed.tar.gz");
 }
 
+#[test]
+fn a_dismissal_of_release_0_8_counts_and_keeps_its_data() {
+    assert_opens_dismissed("9293003/dismissed.tar.gz");
+}
+
 fn assert_opens_dismissed(name: &str) {
     let archive = &format!("{}/tests/upgrade/data/{name}", env!("CARGO_MANIFEST_DIR"));
     let mut server =
