@@ -17,12 +17,15 @@ class Manifest(Story):
         released = run("git", "-c", "safe.directory=*", "show", f"{RELEASE.commit}:conf/kubernetes.yaml")
         version = re.search(r"image: registry\.example/nacre:(\S+)", released)[1]
         self.pods.images[f"registry.example/nacre:{version}"] = image.unpacked(RELEASE.program())
+        self.sh("kubectl create secret generic nacre --from-literal=NACRE_AUTH_ANONYMOUS_FROM=10.244.0.0/16")
         self.sh(f"kubectl apply --filename -; {WAIT}", input=released)
         self.nodes()[0].fill()
         return version
 
-    def test_an_installation_without_logins_is_upgraded_with_its_networks_and_then_gets_logins(self):
+    def test_an_installation_without_logins_is_upgraded_and_then_gets_logins(self):
         version = self.install_release()
+        # The guide's commands create this Secret.
+        self.sh("kubectl delete secret nacre")
         self.follow("Install without Helm")
         self.assertNotIn(f"nacre {version}\n", self.versions())
         self.check_nodes(3)

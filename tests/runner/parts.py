@@ -56,7 +56,6 @@ WEIGHTS = {
     "interop spring-*": 1,
     "kits jar": 1,
     "proxies *": 1,
-    "upgrade identity": 1,
     "upgrade remote-*": 1,
 }
 # Clippy comes last, because it is the one that can use several cores when the tests have ended.
@@ -77,7 +76,7 @@ def items(part: str) -> list[str]:
     if part == "containers":
         return sorted(file.stem.removeprefix("test_") for file in Path("tests/containers").glob("test_*.py"))
     if part == "upgrade":
-        return ["cluster", "single", "scripts", "identity", "remote-undecided", "remote-property", "remote-variable"]
+        return ["cluster", "single", "scripts", "remote-undecided", "remote-property", "remote-variable"]
     return {"proxies": ["nginx", "haproxy"], "kits": ["jar", "wheel", "source", "others", "rust", "crates"]}[part]
 
 

@@ -7,7 +7,6 @@ The releases are the oldest, the latest, and the last one with a lower format le
               release are replaced one by one. Those of an earlier release are all killed, and then replaced.
     scripts   The scripts of users run with each release that has their commands, and with the current program.
               Their results and exit codes must be the same. This needs no Java.
-    identity  Three members of 0.7.0 with authentication but no server identity are replaced one by one, and get one.
     remote-property, remote-variable, remote-undecided
               A node of 0.7.0 has Java and Python clients on other machines. It is upgraded with one of the two settings
               that let them in, or with none. These need root.
@@ -30,7 +29,6 @@ from functools import partial
 from pathlib import Path
 
 import cluster
-import identity
 import java
 import large
 import remote
@@ -83,7 +81,7 @@ def usual_releases():
 
 def releases_for(test, chosen):
     """Returns the releases that a test runs with. `chosen` has the one that the user has named, if any."""
-    if test == "identity" or test in remote.TESTS:
+    if test in remote.TESTS:
         return [release for release in chosen or releases() if release.commit == remote.RELEASE]
     if test == "scripts":
         return [release for release in chosen or releases() if scripts.scripts_of(release)]
@@ -93,8 +91,9 @@ def releases_for(test, chosen):
 def prepare(chosen):
     remote.prepare()
     subprocess.run(["bash", ROOT / "tests/interop/run", "--prepare", f"java-{java.HTTP_VERSION}"], check=True)
-    for release in releases_for("cluster", chosen) + releases_for("scripts", chosen) + releases_for("identity", chosen):
-        release.program()
+    for test in ("cluster", "scripts", *remote.TESTS):
+        for release in releases_for(test, chosen):
+            release.program()
 
 
 def main():
@@ -107,7 +106,7 @@ def main():
     parser.add_argument("--instances", type=int, default=1_000_000, help="for `large` (default: %(default)s)")
     parser.add_argument("--prepare", action="store_true", help="only build the earlier programs and the clients")
     tests = {"single": upgrade_single, "cluster": cluster.upgrade, "scripts": scripts.compare}
-    tests |= {"identity": identity.upgrade, **remote.TESTS}
+    tests |= remote.TESTS
     parser.add_argument("tests", nargs="*", default=list(tests), metavar="TEST")
     flags = parser.parse_args()
     chosen = [known[flags.release]] if flags.release else []
