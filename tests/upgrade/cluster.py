@@ -1,6 +1,7 @@
 """Replaces the three members of a cluster while real clients and a writer of persistent data use it.
 
-The members of the last release are replaced one by one. Those of an earlier release can't be in one cluster with the
+The members of the last release are replaced one by one, under the further load of guarded.py. One of them also goes
+back for a while, before the last one is replaced. The members of an earlier release can't be in one cluster with the
 current program, so they are all killed first.
 
 A member may refuse requests while it is replaced. But every list that a member serves or pushes must contain all
@@ -14,6 +15,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import guarded
 import java
 import overrides
 from nodes import Failure, eventually, free_ports, start, temporary_nodes, that, wait_up
@@ -200,19 +202,22 @@ class Publisher:
         that(texts == {name: f"This is {name}." for name in self.published}, f"{node.home.name} has {texts}")
 
 
-def replace_one_by_one(nodes, program, writers):
-    for node in nodes:
+def replace_one_by_one(nodes, old_program, program, writers):
+    first, middle, last = nodes
+    # A member can only go back while another one still holds the cluster at the old format level.
+    turns = [(first, program), (middle, program), (first, old_program), (first, program), (last, program)]
+    for node, next_program in turns:
         # The member in the middle is killed, so that both ways to end are tested.
-        if node is nodes[1]:
+        if node is middle:
             node.kill()
         else:
             node.stop()
-        node.spawn(program)
+        node.spawn(next_program)
         wait_up(nodes)
         time.sleep(MIXED_S)
         for writer in writers:
             writer.check()
-        print(f"   {node.home.name} is replaced")
+        print(f"   {node.home.name} runs {next_program.name}")
 
 
 def replace_together(nodes, program, writers):
@@ -228,7 +233,7 @@ def upgrade(release, program):
     versions = {"http": java.HTTP_VERSION}
     if release.has_grpc():
         versions["grpc"] = java.GRPC_VERSION
-    replace = replace_one_by_one if release == releases()[-1] else replace_together
+    is_rolling = release == releases()[-1]
     old_program = release.program()
     with temporary_nodes(free_ports(3), "") as nodes, contextlib.ExitStack() as stack:
         start(nodes, old_program)
@@ -245,13 +250,19 @@ def upgrade(release, program):
         if release.has_grpc():
             clients = stack.enter_context(java.Clients(java.GRPC_VERSION, nodes, overrides.SERVICE))
             operators.append(Operator(release.level, nodes, clients))
+        guarded_writers = guarded.writers(nodes, WRITTEN) if is_rolling else []
 
         with contextlib.ExitStack() as load:
             for step in (writer.write, *(watcher.look for watcher in watchers + operators)):
                 load.enter_context(repeating(step))
+            for step in (step for one in guarded_writers for step in one.steps):
+                load.enter_context(repeating(step))
             time.sleep(MIXED_S)
-            writers = [writer, *operators, Publisher(nodes)]
-            replace(nodes, program, writers)
+            writers = [writer, *operators, Publisher(nodes), *guarded_writers]
+            if is_rolling:
+                replace_one_by_one(nodes, old_program, program, writers)
+            else:
+                replace_together(nodes, program, writers)
             time.sleep(AFTERWARDS_S)
             # Another restart shows that the new programs can read what they have stored since the upgrade.
             replace_together(nodes, program, writers)
@@ -263,6 +274,8 @@ def upgrade(release, program):
             operator.take_back()
         lists = sum(watcher.lists for watcher in watchers)
         print(f"   {lists} whole lists, {writer.acknowledged} acknowledged writes, {len(writer.uncertain)} refused")
+        if guarded_writers:
+            print(f"   {', '.join(map(str, guarded_writers))}")
 
 
 def check_subscriber(clients):
