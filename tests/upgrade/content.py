@@ -5,6 +5,7 @@ have and miss it. Nothing here changes by itself: ephemeral instances have very 
 switched off in the end.
 """
 
+import hashlib
 import json
 from functools import partial
 
@@ -28,6 +29,8 @@ PERSISTENT = "ODD_GROUP@@providers:stock.Api:1.0"
 CHECKED = "DEFAULT_GROUP@@checked"
 DELETED = "DEFAULT_GROUP@@deleted"
 CONNECTED = "connected"
+# This namespace has the changes that are Raft entries of format level 7.
+GUARDED = "guarded"
 
 CONFIG_GROUP = "ODD_GROUP"
 SMALL, LARGE, CHANGED, WITH_BETA, REMOVED = "配置.yaml", "large.txt", "changed:1.0", "beta.json", "removed"
@@ -293,6 +296,69 @@ def refer(node):
     # Unlike `/v1`, this route answers with JSON whatever the text is.
     reads = [target("cs/config", namespaceId=LATE, **key).replace("/v1/", "/v2/") for key in keys]
     return [target("cs/values", namespaceId=LATE), *reads]
+
+
+def merge_settings(node):
+    """Changes some fields of a service, a cluster and the switches. Returns the requests that show all fields."""
+    service = {"namespaceId": GUARDED, "serviceName": CHECKED}
+    node.call("POST", "ns/service", **service, protectThreshold=0.25, metadata={"kept": "yes"})
+    node.send("PUT", target("ns/service", **service, protectThreshold=0.5).replace("/v1/", "/v2/"))
+    set_checker(node, GUARDED, CHECKED, "c-1", "http")
+    check = {"healthChecker": CHECKERS["none"], "checkPort": 2, "useInstancePort4Check": False}
+    node.call("PUT", "ns/cluster", **service, clusterName="c-1", **check)
+    pauses = {"max": 4000, "min": 600, "factor": 0.5}
+    node.call("PUT", "ns/operator/switches", entry="httpHealthParams", value=pauses)
+
+    shown = node.get("ns/catalog/service", **service)
+    [cluster] = shown["clusters"]
+    that(shown["service"]["protectThreshold"] == 0.5 and shown["service"]["metadata"], f"the service is {shown}")
+    that(cluster["defCkport"] == 2 and cluster["metadata"], f"the cluster is {cluster}")
+    that(node.get("ns/operator/switches")["httpHealthParams"] == pauses, "the switch has not changed")
+    return [target("ns/catalog/service", **service), target("ns/operator/switches")]
+
+
+def guard_services(node):
+    """Deletes a service, and begins a maintenance that must leave an instance. Returns the requests that show both."""
+    call = instance_calls(node, GUARDED, PERSISTENT)
+    call("POST", "ns/service", serviceName=DELETED)
+    call("DELETE", "ns/service", serviceName=DELETED)
+    for port in (1, 2):
+        call("POST", "ns/instance", port=port)
+    call("POST", "maintenances", port=1, keepLast=True)
+
+    names = target("ns/service/list", namespaceId=GUARDED, pageNo=1, pageSize=100)
+    that(json.loads(node.send("GET", names))["doms"] == ["checked"], "the service is not deleted")
+    that([host["port"] for host in node.hosts(PERSISTENT, GUARDED)] == [2], "the maintenance has no effect")
+    return [names, target("maintenances"), target("ns/instance/list", namespaceId=GUARDED, serviceName=PERSISTENT)]
+
+
+def guard_configurations(node):
+    """Makes each change of a configuration that depends on its state. Returns the requests that show the results."""
+    first_md5 = hashlib.md5(b"1").hexdigest()
+    for data_id in ("swapped", REMOVED, "promoted", "revived"):
+        publish(node, GUARDED, data_id, "1", desc="kept")
+    publish(node, GUARDED, "swapped", "2", casMd5=first_md5)
+    node.call("DELETE", "cs/configs", **config_key(GUARDED, REMOVED), casMd5=first_md5)
+    publish(node, GUARDED, "promoted", "3", tag="blue")
+    node.call("POST", "cs/variants/promote", **config_key(GUARDED, "promoted"), grayName="tag_blue")
+    revived = config_key(GUARDED, "revived")
+    version = node.get("cs/history/versions", **revived)[0]["version"]
+    publish(node, GUARDED, "revived", "4", tag="blue")
+    node.call("DELETE", "cs/configs", **revived)
+    node.call("POST", "cs/history/rollback", **revived, version=version)
+    node.set_value("new", "5", namespaceId=GUARDED)
+
+    listed = target("cs/configs", **config_key(GUARDED, ""), search="accurate", pageNo=1, pageSize=100)
+    texts = {item["dataId"]: item["content"] for item in json.loads(node.send("GET", listed))["pageItems"]}
+    that(texts == {"swapped": "2", "promoted": "3", "revived": "1"}, f"the configurations are {texts}")
+    that(node.get("cs/configs", **revived, tag="blue") == 4, "the gray release is not restored")
+    promoted = target("cs/configs", **config_key(GUARDED, "promoted"), show="all")
+    return [listed, promoted, target("cs/configs", **revived, tag="blue"), target("cs/values", namespaceId=GUARDED)]
+
+
+def guard(node):
+    """Causes each kind of Raft entry of format level 7. Returns the requests that show their effects."""
+    return [*merge_settings(node), *guard_services(node), *guard_configurations(node)]
 
 
 def change_switches(node):

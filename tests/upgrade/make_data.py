@@ -140,6 +140,7 @@ def fill(release, program, nodes, stack):
         content.change_configurations(first, namespace)
     of_level_5 = [content.exceed_quota(first), content.amend(first), content.roll_back(first), *content.vary(first)]
     of_level_6 = [*content.maintain(first), *content.refer(first)] if release.level >= 6 else []
+    of_level_7 = content.guard(first) if release.level >= 7 else []
     time.sleep(SETTLE_S)
     expected = {"token": first.token, "logins": content.logins(), "steps": steps, "outsiders": outsiders.log_in(first)}
     side_files.wait_for_ages(first)
@@ -147,7 +148,7 @@ def fill(release, program, nodes, stack):
     expected["journal"] = side_files.entries(first)
     subscribers = record(first, content.questions_about_subscribers())
     that(all(answer["count"] == 2 for answer in subscribers.values()), f"subscribers are missing: {subscribers}")
-    answers = record(first, [*content.questions(), *of_level_5, *of_level_6])
+    answers = record(first, [*content.questions(), *of_level_5, *of_level_6, *of_level_7])
     answers.update(record(first, content.questions_about_configurations(first)))
     answers.update(record(first, [content.write_last(first)]))
     return {**expected, "answers": answers, "subscribers": subscribers}
