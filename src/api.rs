@@ -9,7 +9,7 @@
 //! `members`, `journal` or `dns`. It takes an [`Admitted`], which only `admit` can make. A use case is whole: it checks,
 //! makes a command, carries it out with the private function `change`, and returns plain values. So no transport ever has
 //! a command.
-//! Conditions on the state, such as "only if the service is empty", are part of the command.
+//! Whatever it has read of the agreed data goes into the `guard` of that command.
 //!
 //! Every change passes the list in `checks`. On a member, `forwarding` decides which node handles a request, and
 //! `unrepeated` waits for the peers.
@@ -35,6 +35,7 @@ pub(crate) mod dns;
 pub(crate) mod fitness;
 pub(crate) mod former;
 pub(crate) mod forwarding;
+mod guard;
 mod health_checks;
 pub(crate) mod incidents;
 pub(crate) mod instances;
@@ -68,20 +69,33 @@ use crate::error::Result;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
 use crate::telemetry::slow;
+use guard::{Guard, change_with};
 
 /// Carries out the command of a request, by the rules that all use cases share.
 fn change(app: &App, admitted: &Admitted, command: Command) -> impl Future<Output = Result<Outcome>> {
-    change_for(Quorum::Most, app, admitted, command)
+    change_if(app, admitted, Guard::default(), command)
 }
 
-/// Like [`change`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
-async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command: Command) -> Result<Outcome> {
+/// Like [`change`], for a change of agreed data that fails unless `guard` is met. Call it within [`change_with`].
+fn change_if(app: &App, admitted: &Admitted, guard: Guard, command: Command) -> impl Future<Output = Result<Outcome>> {
+    change_for(Quorum::Most, app, admitted, guard, command)
+}
+
+/// Like [`change_if`]. A removal or update of ephemeral instances is acknowledged when a `quorum` of the members has it.
+async fn change_for(
+    quorum: Quorum,
+    app: &App,
+    admitted: &Admitted,
+    mut guard: Guard,
+    mut command: Command,
+) -> Result<Outcome> {
     // The member that has forwarded the request gets the state of these instances, even if the change fails.
     if let Some(forwarded) = admitted.forwarded() {
         forwarded.note(&command.instances());
     }
-    checks::all(app, admitted, &mut command).await?;
+    checks::all(app, admitted, &mut guard, &mut command).await?;
     let mut changed = unrepeated::of(app, &command);
+    let (command, given) = guard.around(command);
     let outcome = match &app.consensus {
         Some(group) if group.is_agreed(&command) => {
             let proposal = group.run_by(command, admitted.author(app));
@@ -94,8 +108,10 @@ async fn change_for(quorum: Quorum, app: &App, admitted: &Admitted, mut command:
         }
         Some(_) | None => app.run_by(command, admitted.stamp(), admitted.author(app)).await?,
     };
-    if let Outcome::Updated(keys) = &outcome {
-        changed.extend_from_slice(keys);
+    match &outcome {
+        Outcome::Updated(keys) => changed.extend_from_slice(keys),
+        Outcome::Unmet(unmet) => return Err(guard::refusal(unmet, &given)),
+        _ => {}
     }
     unrepeated::spread(app, changed, admitted.stamp(), quorum).await?;
     // A change of metadata only names its instances in its outcome.

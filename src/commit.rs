@@ -79,6 +79,7 @@ use crate::error::{Error, Result};
 use crate::model::clock::AwakeClock;
 use crate::model::command::{Command, Outcome};
 use crate::model::fact::Stamp;
+use crate::model::guard::Expect;
 use crate::model::{OnFailure, Row};
 use crate::registry::{Change, Registry, RowCursor};
 pub(crate) use crate::store::StoreStats;
@@ -305,10 +306,12 @@ impl Commit {
     }
 }
 
-/// Returns the error that `command` would cause if it were carried out now. The command is not carried out.
-pub(crate) fn check(registry: &Registry, command: &Command) -> Result<()> {
+/// Returns the error that `command` would cause if it were carried out now, or else the expectations of its guard that are
+/// unmet. The command is not carried out.
+pub(crate) fn check(registry: &Registry, command: &Command) -> Result<Vec<Expect>> {
     // Only commands with data from other nodes need the time, and they are never checked here.
-    resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0).map(drop)
+    let resolved = resolve::resolve(Visible::everything(registry), command, Stamp::default(), 0)?;
+    Ok(if let Ok(Outcome::Unmet(unmet)) = resolved.outcome { unmet } else { Vec::new() })
 }
 
 /// Returns the size of the new and the larger instances and services that `command` would store now, in bytes.

@@ -40,6 +40,7 @@ mod dismissal;
 mod dissent;
 mod election;
 mod entry;
+mod fallback;
 mod group;
 mod log;
 mod membership;
@@ -144,6 +145,8 @@ struct Inner {
     running: RwLock<Running>,
     waiting: Semaphore,
     proposals: Proposals,
+    /// An update that `fallback` merges takes this alone, and all other updates of settings share it.
+    merging: RwLock<()>,
     condition: election::Condition,
     /// Sends commands to the task that appends them to the Raft log. It is only used while this node is the leader.
     writer: mpsc::Sender<propose::Writing>,
@@ -267,6 +270,7 @@ impl Consensus {
             running: RwLock::new(running),
             waiting: Semaphore::new(WAITING),
             proposals: Proposals::default(),
+            merging: RwLock::default(),
             condition: election::Condition::default(),
             writer,
             leaderless_since: Mutex::new(Some(Instant::now())),

@@ -49,7 +49,7 @@ use crate::commit::date_ms;
 use crate::commit::feed::Feed;
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
-use crate::model::journal::{Entry, Kind, Why};
+use crate::model::journal::{Entry, Why};
 use crate::model::restart::RestoreReport;
 use crate::model::swing::Report;
 use crate::os::task::spawn_blocking;
@@ -78,8 +78,6 @@ pub(crate) struct Options {
     pub(crate) dir: Option<PathBuf>,
     pub(crate) retention_ms: u64,
     pub(crate) max_bytes: u64,
-    /// Entries that would raise the file above this version are left out.
-    pub(crate) max_version: i64,
     /// An entry waits at most this long for its commit, unless a reader holds that up.
     pub(crate) max_delay: Duration,
 }
@@ -115,7 +113,6 @@ struct Shared {
 pub(crate) struct Journal {
     shared: Arc<Shared>,
     jobs: SyncSender<Job>,
-    takes_all_kinds: bool,
 }
 
 impl Journal {
@@ -131,7 +128,6 @@ impl Journal {
         let (told, condition, thread) = Default::default();
         let shared = Arc::new(Shared { feed, told, condition, thread });
         let (jobs, waiting) = sync_channel(MAX_JOBS);
-        let takes_all_kinds = options.max_version >= database::VERSION_WITH_MORE_KINDS;
         let at = Instant::now();
         let at_ms = date_ms();
         let entries = describe::start(at_ms, restored, &registry);
@@ -149,12 +145,11 @@ impl Journal {
         let thread = std::thread::Builder::new().name("journal".into()).spawn(run);
         *shared.thread.lock() =
             Some(thread.map_err(|error| Error::Setup(format!("can't start the journal: {error}")))?);
-        Ok(Self { shared, jobs, takes_all_kinds })
+        Ok(Self { shared, jobs })
     }
 
     /// Adds entries and memos. They are written together within a moment.
-    pub(crate) fn record(&self, mut entries: Vec<Entry>, memos: Vec<Memo>) {
-        entries.retain(|entry| self.takes_all_kinds || !Kind::SINCE_0_3.contains(&entry.subject.kind));
+    pub(crate) fn record(&self, entries: Vec<Entry>, memos: Vec<Memo>) {
         let mut told = self.shared.told.lock();
         told.0.extend(entries);
         told.1.extend(memos);

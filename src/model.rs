@@ -24,6 +24,7 @@ pub(crate) mod fault;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub(crate) mod format;
+pub(crate) mod guard;
 pub(crate) mod journal;
 pub(crate) mod kind;
 pub(crate) mod labels;
@@ -395,7 +396,7 @@ pub enum HealthChecker {
 }
 
 /// Settings of a cluster, which is a named part of the instances of a service. Operators can change these settings.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
     /// How the health of the persistent instances in this cluster is checked.
     pub checker: HealthChecker,

@@ -27,6 +27,7 @@
 //!   shrink after mass removals.
 
 mod addresses;
+mod agreed;
 mod census;
 mod change;
 mod cluster;

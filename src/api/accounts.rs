@@ -12,14 +12,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::api::{self, Admitted, App};
+use crate::api::{self, Admitted, App, Guard, change_with};
 use crate::auth::access::{self, is_admin};
 use crate::auth::password::{self, Attempt, Verdict};
 use crate::auth::token::Claims;
 use crate::auth::{Auth, Login, filler, now_s, patterns};
 use crate::error::{Error, Result};
-use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
+use crate::model::account::{self, ADMIN_USER, AccountChange, DEFAULT_PASSWORD, PasswordHash};
 use crate::model::command::Command;
+use crate::model::guard::Expect;
 use crate::model::settings::User;
 
 /// The maximum length of the name of a user or role, in characters.
@@ -27,8 +28,6 @@ pub(crate) const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
 /// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
 /// passwords are accepted all the same.
 const MAX_PASSWORD_CHARS: usize = 512;
-/// A new password is compared with the stored hash at most this often, if that keeps changing.
-const PASSWORD_TRIES: usize = 3;
 /// The maximum length of the pattern in a permission, such as `dev:*:*`, in characters.
 const MAX_RESOURCE_CHARS: usize = 512;
 /// The actions that a permission can allow: read, write, or both.
@@ -285,30 +284,26 @@ pub(crate) async fn set_password(app: &App, admitted: &Admitted, user: Arc<str>,
         return Err(Error::Denied("only an admin may set the password of another user".into()));
     }
     check_text("newPassword", &password, MAX_PASSWORD_CHARS)?;
-    check_new_password(app, admitted, &user, &password)?;
-    let stored = || settings.user(&user).map(|user| user.password_hash);
-    let mut tries = 0;
-    let hash = loop {
-        let Some(before) = stored() else {
+    // Another copy of the same script may set this password meanwhile.
+    change_with(app, || async {
+        let stored = settings.user(&user).map(|user| user.password_hash);
+        check_new_password(app, admitted, &user, &password)?;
+        let Some(before) = stored else {
             return admitted.require_current().and(Err(Error::Input(format!("user {user} not exist!"))));
         };
+        let guard = Guard::of_read([Expect::Password(user.clone(), Some(PasswordHash(before.clone())))]);
         let given = password.clone();
-        let compared = before.clone();
         let hash_if_new =
-            move || if password::keeps(&given, &compared) { Ok(None) } else { password::hash(&given).map(Some) };
+            move || if password::keeps(&given, &before) { Ok(None) } else { password::hash(&given).map(Some) };
         let Some(hash) = off_runtime(app, admitted, hash_if_new).await? else {
             // The hash is not written again, because that could undo a change and bring back the tokens that it has ended.
             admitted.require_current()?;
             tracing::info!(%user, "the same password was set again, so the user's tokens stay valid");
             return Ok(());
         };
-        tries += 1;
-        // Another copy of the same script may have set this password meanwhile.
-        if stored() == Some(before) || tries == PASSWORD_TRIES {
-            break hash;
-        }
-    };
-    change(app, admitted, AccountChange::SetPassword { user, hash }).await
+        change_if(app, admitted, guard, AccountChange::SetPassword { user: user.clone(), hash }).await
+    })
+    .await
 }
 
 /// Runs bcrypt, which takes about 50 ms, on a thread outside of the async runtime.
@@ -359,8 +354,12 @@ pub(crate) async fn permit(app: &App, admitted: &Admitted, (role, resource, acti
         }
         return Err(Error::Input(format!("the resource '{resource}' matches nothing; write {}", meant.join(" or "))));
     }
-    outsiders::prepare_role(app, admitted, &role).await?;
-    change(app, admitted, AccountChange::Permit { role, resource, action }).await
+    let permit = AccountChange::Permit { role: role.clone(), resource, action };
+    change_with(app, || async {
+        let guard = Guard::of_read(outsiders::prepare_role(app, admitted, &role).await?);
+        change_if(app, admitted, guard, permit.clone()).await
+    })
+    .await
 }
 
 /// Removes a permission from a role.
@@ -369,7 +368,11 @@ pub(crate) async fn forbid(app: &App, admitted: &Admitted, (role, resource, acti
 }
 
 async fn change(app: &App, admitted: &Admitted, change: AccountChange) -> Result<()> {
-    api::change(app, admitted, Command::Account(change)).await.map(drop)
+    change_if(app, admitted, Guard::default(), change).await
+}
+
+async fn change_if(app: &App, admitted: &Admitted, guard: Guard, change: AccountChange) -> Result<()> {
+    api::change_if(app, admitted, guard, Command::Account(change)).await.map(drop)
 }
 
 /// Checks the name or the password of a new account. Fails if the text is blank, too long or contains a control

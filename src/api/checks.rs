@@ -16,7 +16,7 @@
 //! it takes that lock, and then [`at_once`]. What the node does by itself, such as an expiry, passes no check.
 
 use super::configurations::preload;
-use super::{Admitted, App, age, health_checks, room};
+use super::{Admitted, App, Guard, age, health_checks, room};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::Command;
 use crate::model::lifetime::Lifetime;
@@ -28,11 +28,11 @@ pub(super) fn kit(app: &App) -> Result<()> {
     if app.faults.is_refusing() { Err(Refusal::ByKit.about("")) } else { Ok(()) }
 }
 
-/// Runs all checks of a command.
-pub(super) async fn all(app: &App, admitted: &Admitted, command: &mut Command) -> Result<()> {
+/// Runs all checks of a command, and adds the agreed data that they depend on to its `guard`.
+pub(super) async fn all(app: &App, admitted: &Admitted, guard: &mut Guard, command: &mut Command) -> Result<()> {
     at_once(app, admitted, command)?;
     if let Some(key) = health_checks::new_instance(app, command) {
-        Box::pin(health_checks::admit_instance(app, admitted, key)).await?;
+        guard.read.extend(Box::pin(health_checks::admit_instance(app, admitted, key)).await?);
     }
     if command.is_observed() { Ok(()) } else { age::check(app, admitted).await }
 }

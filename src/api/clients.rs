@@ -30,8 +30,7 @@ pub(crate) struct Wanted {
     /// the caller must cover it, or all namespaces.
     pub(crate) namespace: Option<Arc<str>>,
     pub(crate) which: Which,
-    /// Whether a member only says how many connections it has. One of 0.7.0 lists them all the same.
-    #[serde(default)]
+    /// Whether a member only says how many connections it has.
     pub(super) counts_connections: bool,
 }
 
@@ -177,12 +176,9 @@ pub(crate) fn count(app: &App, survey: &Survey) -> Counts {
     let is_owned = |service: &Service| app.cluster.is_none() || owners.is_owner(&service.key().name);
     let AddressCounts { mut ephemeral, persistent } = app.registry.addresses().client_counts();
     let mut responsible = if app.cluster.is_none() { ephemeral + persistent } else { count_addresses(app, is_owned) };
-    let mut connections = survey.client_count;
+    let connections = survey.client_count;
     for (id, client) in &survey.wanted_clients {
-        let ClientId::Address { ip, port, .. } = id else {
-            connections += 1;
-            continue;
-        };
+        let ClientId::Address { ip, port, .. } = id else { continue };
         // Changes wait for the index, so it is only held for one client at a time.
         let (host, index) = (Host::parse(ip), app.registry.addresses());
         let instances = || index.of_client(&host, ip, *port, true);

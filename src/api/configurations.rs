@@ -15,6 +15,7 @@
 
 pub(crate) mod browse;
 pub(crate) mod change_sets;
+pub(crate) mod copies;
 pub(crate) mod details;
 mod diff;
 mod goals;

@@ -9,12 +9,11 @@
 //! doesn't cancel it for the others. Any round that began after a request had arrived counts for it. So a request isn't
 //! tied to a leader that has fallen silent, and a slow answer still helps.
 
-use std::hash::{BuildHasher as _, Hash};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use tokio::sync::{MutexGuard, watch};
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::App;
@@ -28,8 +27,6 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const AGAIN: Duration = Duration::from_millis(100);
 /// A round waits at most this long for the previous one, because the leader may be far away.
 const OVERLAP: Duration = Duration::from_millis(50);
-/// This many merges can wait for the disk at once, so that they share a sync and a slow one holds up few others.
-const MERGE_LOCKS: usize = 32;
 
 /// What a node knows about its agreed data at the arrival of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,8 +58,6 @@ pub(crate) struct Rounds {
     /// Whether a round exists that has not begun yet.
     is_planned: AtomicBool,
     asking: tokio::sync::Mutex<()>,
-    /// See [`turn_to_merge`].
-    merging: [tokio::sync::Mutex<()>; MERGE_LOCKS],
 }
 
 impl Rounds {
@@ -113,15 +108,6 @@ pub(super) async fn require(app: &App) -> Result<()> {
         Standing::Current => Ok(()),
         stale => Err(stale.refusal()),
     }
-}
-
-/// Lets a request merge its change with the agreed data of `subject`, for which no Raft command does that. The data are
-/// current, and no other request to this node merges them until the guard is dropped.
-pub(super) async fn turn_to_merge(app: &App, subject: impl Hash) -> Result<MutexGuard<'_, ()>> {
-    require(app).await?;
-    let hash = foldhash::fast::FixedState::default().hash_one(subject) as usize;
-    let [first, ..] = &app.rounds.merging;
-    Ok(app.rounds.merging.get(hash % MERGE_LOCKS).unwrap_or(first).lock().await)
 }
 
 pub(crate) async fn is_current(app: &App) -> bool {

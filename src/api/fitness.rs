@@ -96,7 +96,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         clock_ms: Some(wall_now_ms()),
         disk: app.commit.budget().limits(),
         is_stalled: app.unfit().is_some_and(|unfit| unfit.trouble == Trouble::Stalled),
-        shared: Some(app.registry.shared_addresses()),
+        shared: app.registry.shared_addresses(),
         awaits_clients: app.registry.awaits_clients(),
         pending: app.registry.hearing().unchecked.pending_for_pulse(app.clock.now_ms()),
         rejected: app.registry.hearing().rejections.for_pulse(app.clock.now_ms()),

@@ -15,41 +15,42 @@ use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use super::admit::callers;
-use super::{Admitted, App, accounts};
+use super::{Admitted, App, accounts, guard};
 use crate::error::{Error, Result};
 use crate::model::address::{bare, ip_of};
 use crate::model::check::http;
-use crate::model::command::Command;
+use crate::model::command::{Command, NamedClusterSettings, Outcome};
+use crate::model::guard::{Expect, checksum};
 use crate::model::{ClusterKey, ClusterSettings, HealthChecker, InstanceKey};
 use crate::net::proxy::Caller;
 
 /// A client waits 3 s for its answer.
 const LOOKUP_LIMIT: Duration = Duration::from_millis(1_500);
 
-/// Returns the settings of a cluster, and the hosts and ports of its persistent instances.
-fn stored(app: &App, key: &ClusterKey) -> (ClusterSettings, Vec<(String, i32)>) {
-    let Some(service) = app.registry.find_service(&key.service) else { return Default::default() };
-    let settings = service.cluster(&key.name).and_then(|cluster| cluster.settings).unwrap_or_default();
-    let slots = service.slots().into_iter().filter(|slot| !slot.is_ephemeral() && *slot.cluster() == key.name);
-    (ClusterSettings::clone(&settings), slots.map(|slot| (slot.ip().to_owned(), slot.port())).collect())
-}
-
-/// Returns the settings that are to be stored for those that a caller has `sent`.
+/// Fails if the caller may not give a cluster the `named` settings. Returns what that answer depends on.
 pub(super) async fn admit_settings(
     app: &App,
     admitted: &Admitted,
     key: &ClusterKey,
-    sent: ClusterSettings,
-) -> Result<ClusterSettings> {
-    let (before, instances) = stored(app, key);
-    let settings = sent.completed(&before, &instances).map_err(Error::Input)?;
+    named: &NamedClusterSettings,
+) -> Result<Option<Expect>> {
+    let before = app.registry.cluster_settings(key);
+    let settings = named.over(&before, &[]).map_err(Error::Input)?;
     http::check_settings(&settings.checker).map_err(Error::Input)?;
-    let port = |one: &ClusterSettings| if one.use_instance_port { None } else { Some(one.check_port) };
-    let is_same = settings.checker == before.checker && port(&settings) == port(&before);
-    if !is_same && settings.checker != HealthChecker::None {
-        check_hosts(app, admitted, instances.iter().map(|(host, _)| &**host).collect()).await?;
+    if settings.checker == HealthChecker::None || may_aim_anywhere(app, admitted) {
+        return Ok(None);
     }
-    Ok(settings)
+    let port = |one: &ClusterSettings| if one.use_instance_port { None } else { Some(one.check_port) };
+    if settings.checker == before.checker && port(&settings) == port(&before) {
+        return Ok(Some(expect_settings(key, &before)));
+    }
+    let hosts = app.registry.persistent_hosts(key);
+    check_hosts(app, admitted, hosts.iter().map(String::as_str).collect()).await?;
+    Ok(Some(Expect::Hosts(key.clone(), checksum(hosts.iter().map(String::as_str)))))
+}
+
+pub(super) fn expect_settings(key: &ClusterKey, settings: &ClusterSettings) -> Expect {
+    Expect::Cluster(key.clone(), Box::new(settings.clone()))
 }
 
 /// Returns the persistent instance that `command` may add.
@@ -58,21 +59,25 @@ pub(super) fn new_instance<'c>(app: &App, command: &'c Command) -> Option<&'c In
     Some(key).filter(|key| !key.ephemeral && app.registry.find(key).is_none())
 }
 
-/// Fails if the caller may not have this new instance checked. A MySQL password of an earlier release is bound first, so
-/// that it is not sent to the new address.
-pub(super) async fn admit_instance(app: &App, admitted: &Admitted, key: &InstanceKey) -> Result<()> {
-    let cluster = app.registry.find_service(&key.service).and_then(|service| service.cluster(&key.cluster));
-    let settings = cluster.and_then(|cluster| cluster.settings).unwrap_or_default();
-    if settings.checker != HealthChecker::None {
-        check_hosts(app, admitted, BTreeSet::from([&*key.ip])).await?;
+/// Fails if the caller may not have this new instance checked, and returns what that answer depends on. A MySQL password of
+/// an earlier release is bound first, so that it is not sent to the new address.
+pub(super) async fn admit_instance(app: &App, admitted: &Admitted, key: &InstanceKey) -> Result<Option<Expect>> {
+    let cluster = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
+    let settings = app.registry.cluster_settings(&cluster);
+    if settings.checker == HealthChecker::None {
+        return Ok(if may_aim_anywhere(app, admitted) { None } else { Some(expect_settings(&cluster, &settings)) });
     }
+    check_hosts(app, admitted, BTreeSet::from([&*key.ip])).await?;
     if settings.has_unbound_password() {
-        let key = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
-        let (settings, instances) = stored(app, &key);
-        let bound = settings.clone().completed(&settings, &instances).map_err(Error::Input)?;
-        app.run(Command::UpdateCluster(key, bound)).await?;
+        let expects = vec![expect_settings(&cluster, &settings)];
+        let instances = app.registry.persistent_in(&cluster);
+        let bound = ClusterSettings::clone(&settings).completed(&settings, &instances).map_err(Error::Input)?;
+        let binding = Command::If(expects, Box::new(Command::UpdateCluster(cluster, bound)));
+        if let Outcome::Unmet(unmet) = app.run(binding).await? {
+            return Err(guard::refusal(&unmet, &[]));
+        }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Whether the caller could have a health check aimed at `host`.
@@ -81,7 +86,7 @@ pub(super) async fn may_connect(app: &App, admitted: &Admitted, host: &str) -> b
 }
 
 async fn check_hosts(app: &App, admitted: &Admitted, hosts: BTreeSet<&str>) -> Result<()> {
-    if !app.allowed_networks.is_empty() || may_aim_inwards(app, admitted) {
+    if may_aim_anywhere(app, admitted) {
         return Ok(());
     }
     let inner = join_all(hosts.iter().map(|host| leads_inwards(host))).await;
@@ -92,6 +97,11 @@ async fn check_hosts(app: &App, admitted: &Admitted, hosts: BTreeSet<&str>) -> R
         ))),
         None => Ok(()),
     }
+}
+
+/// With a list of allowed networks, each check obeys that list by itself.
+fn may_aim_anywhere(app: &App, admitted: &Admitted) -> bool {
+    !app.allowed_networks.is_empty() || may_aim_inwards(app, admitted)
 }
 
 fn may_aim_inwards(app: &App, admitted: &Admitted) -> bool {

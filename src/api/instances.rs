@@ -24,15 +24,17 @@ pub use updates::Verb;
 
 use super::services::check_format;
 use crate::api::current::{self, Standing};
+use crate::api::health_checks::expect_settings;
 use crate::api::kit::recovery;
-use crate::api::{self, Admitted, App, maintenances};
+use crate::api::{self, Admitted, App, Guard, change_with, maintenances};
 use crate::cluster::Quorum;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Address, Command, MetadataChange, Outcome, Patch, Scope};
 use crate::model::fact::{Stamp, Version};
+use crate::model::guard::Expect;
 use crate::model::lifetime::Lifetime;
 use crate::model::weight::{MAX_WEIGHT, bounded_weight, is_weight};
-use crate::model::{HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
+use crate::model::{ClusterKey, HealthChecker, Instance, InstanceKey, MAX_ROW_BYTES, Metadata, ServiceKey};
 use crate::registry::Registry;
 use meant::{Choice, meant};
 
@@ -175,7 +177,12 @@ pub(crate) async fn register(app: &App, admitted: &Admitted, request: Request) -
     if let Some(slot) = &listed {
         beats::note_origin(&app.registry, slot, admitted);
     }
-    api::change_for(quorum, app, admitted, command).await?;
+    if registered.as_ref().is_some_and(|key| !key.ephemeral) {
+        // The check of its target may add a guard.
+        Box::pin(change_with(app, || api::change(app, admitted, command.clone()))).await?;
+    } else {
+        api::change_for(quorum, app, admitted, Guard::default(), command).await?;
+    }
     if let Some(slot) = listed.filter(|slot| is_of_library && slot.is_ephemeral()) {
         beats::note_registration(&slot);
     }
@@ -198,9 +205,14 @@ pub(crate) async fn update(app: &App, admitted: &Admitted, request: Request, ver
         }
     }
     let put_online = if request.only_enables() { Some(request.key.clone()) } else { None };
-    for command in request.updates(&app.registry, verb)? {
-        api::change(app, admitted, command).await?;
-    }
+    // Only the first command can be about a persistent instance, so no other is repeated.
+    change_with(app, || async {
+        for command in request.clone().updates(&app.registry, verb)? {
+            api::change_if(app, admitted, Guard::of_read(updates::found_by(&command)), command).await?;
+        }
+        Ok(())
+    })
+    .await?;
     match put_online {
         Some(key) => Box::pin(maintenances::end_for(app, admitted, &key)).await,
         None => Ok(()),
@@ -248,17 +260,24 @@ pub(super) fn ephemeral_key(app: &App, request: Request) -> Result<InstanceKey> 
 /// Sets the health of an instance that has no health checks. For a persistent instance this goes through Raft,
 /// because no check would tell a member that is away.
 pub(crate) async fn set_health(app: &App, admitted: &Admitted, request: Request, healthy: bool) -> Result<()> {
-    let key = request.search.meant(&app.registry, request.key, Choice::PersistentFirst)?;
-    if request.dialect == Dialect::Nacos2 {
-        require_no_checks(app, &key)?;
-    }
-    let address = address_of(key);
-    let command = if app.has_group() && app.registry.is_unchecked(&address.instance_key(false)) {
-        Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() })
-    } else {
-        Command::SetHealth(address, healthy)
-    };
-    api::change(app, admitted, command).await.map(drop)
+    change_with(app, || async {
+        let key = request.search.meant(&app.registry, request.key.clone(), Choice::PersistentFirst)?;
+        if request.dialect == Dialect::Nacos2 {
+            require_no_checks(app, &key)?;
+        }
+        let cluster = ClusterKey { service: key.service.clone(), name: key.cluster.clone() };
+        let settings = app.registry.cluster_settings(&cluster);
+        let address = address_of(key);
+        let persistent = address.instance_key(false);
+        if !app.has_group() || !app.registry.is_unchecked(&persistent) {
+            return api::change(app, admitted, Command::SetHealth(address, healthy)).await;
+        }
+        let guard = Guard::of_read([Expect::Instance(persistent, true), expect_settings(&cluster, &settings)]);
+        let command = Command::Patch(address, Patch { healthy: Some(healthy), ..Patch::default() });
+        api::change_if(app, admitted, guard, command).await
+    })
+    .await
+    .map(drop)
 }
 
 /// Gives the one refusal that Nacos 2 has for a cluster with checks and for one that doesn't exist.

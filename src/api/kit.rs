@@ -129,7 +129,7 @@ pub(crate) async fn publish(app: &App, text: Text) -> Result<()> {
         seen: None,
     };
     let publication = Publication { key, text: text.content, kind, details: Metadata::default() };
-    publish::publish(app, &by, vec![publication], Condition::Overwrite).await.map(drop)
+    publish::publish(app, &by, publication, Condition::Overwrite).await
 }
 
 impl Given {

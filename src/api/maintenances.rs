@@ -16,17 +16,18 @@ use std::time::Duration;
 
 use super::current::{self, Standing};
 use super::inventory::{self, name_of};
-use super::{Admitted, App};
+use super::{Admitted, App, Guard, change_with};
 use crate::auth::access::{Names, READ, WRITE};
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::{Command, Outcome};
+use crate::model::command::Command;
 use crate::model::configuration::Signature;
+use crate::model::guard::Expect;
 use crate::model::maintenance::{
     Endpoint, MAX_REASON_CHARS, Maintenance, MaintenanceChange, MaintenanceKey, Target, Verb,
 };
 use crate::model::member::Member;
 use crate::model::plural::some_of;
-use crate::model::{InstanceKey, ServiceKey, format};
+use crate::model::{InstanceKey, ServiceKey};
 use crate::net::work_queue::stopping;
 use crate::os::task::spawn_blocking;
 use crate::registry::{Service, Slot};
@@ -35,8 +36,6 @@ use crate::wire::maintenance::{Changed, Omission, Share, Site};
 
 /// A guard names at most this many other instances of a service, so that the command stays small.
 const MAX_OTHERS: usize = 8;
-/// A request whose guard fails looks at the instances again, at most this many times in all.
-const MAX_ATTEMPTS: usize = 3;
 
 /// The services that a request is about. The route has checked that the caller may read the named ones.
 #[derive(Clone)]
@@ -127,7 +126,7 @@ impl Presence {
         self.all_slots().filter(|slot| slot.is_usable() && !endpoint.covers(slot.ip(), slot.port()))
     }
 
-    /// Returns the service's part of a command, without a guard.
+    /// Returns the service's part of a command.
     fn target(&self, service: &ServiceKey, endpoint: &Endpoint) -> Target {
         let host = endpoint.with_port(None);
         let on_host = self.all_slots().filter(|slot| host.covers(slot.ip(), slot.port()));
@@ -209,20 +208,22 @@ pub(crate) async fn begin(
     prepare(app).await?;
     let address = admitted.address().unwrap_or(Ipv4Addr::LOCALHOST.into());
     let by = Signature { time_us: crate::commit::date_us(), user: admitted.user().cloned(), address };
-    for _ in 0..MAX_ATTEMPTS {
+    change_with(app, || async {
         let mut found = find(app, admitted, &scope, &endpoint);
         if found.is_empty() {
             return Err(Refusal::UnknownInstance.about(""));
         }
         let denied = take_denied(app, admitted, &scope, &mut found)?;
         check_possible(app, admitted)?;
-        let targets = if keeps_last { guarded_targets(&found, &endpoint)? } else { targets(&found, &endpoint) };
-        let verb = Verb::Begin { by: by.clone(), reason: reason.clone() };
-        if carry_out(app, admitted, MaintenanceChange { endpoint: endpoint.clone(), verb, targets }).await? {
-            return Ok(Changed { done: found.keys().map(name_of).collect(), denied, waiting: Vec::new() });
+        let mut guard = guard_of(&found);
+        if keeps_last {
+            guard.read.extend(spares(&found, &endpoint)?);
         }
-    }
-    Err(Error::Unavailable("other instances are being taken offline at the same time; try again".into()))
+        let verb = Verb::Begin { by: by.clone(), reason: reason.clone() };
+        carry_out(app, admitted, guard, (&endpoint, verb), &found).await?;
+        Ok(Changed { done: found.keys().map(name_of).collect(), denied, waiting: Vec::new() })
+    })
+    .await
 }
 
 /// Ends the maintenances of `scope` at an address. With `waited_ms`, a service's only end if its instances there have
@@ -239,22 +240,28 @@ pub(crate) async fn end(
         return Err(admitted.standing().refusal());
     }
     prepare(app).await?;
-    let mut found = find(app, admitted, &scope, &endpoint);
-    let mut changed = Changed::default();
-    if let Some(waited_ms) = waited_ms {
-        for (service, reason) in returns::lacks(app, admitted, &found, &endpoint, waited_ms).await {
-            found.remove(&service);
-            changed.waiting.push(Omission { service: name_of(&service), reason });
+    change_with(app, || async {
+        let mut found = find(app, admitted, &scope, &endpoint);
+        let mut changed = Changed::default();
+        if let Some(waited_ms) = waited_ms {
+            for (service, reason) in returns::lacks(app, admitted, &found, &endpoint, waited_ms).await {
+                found.remove(&service);
+                changed.waiting.push(Omission { service: name_of(&service), reason });
+            }
         }
-    }
-    // A service without a maintenance needs no change, and so no right.
-    let (mut ending, untouched): (Presences, Presences) =
-        found.into_iter().partition(|(_, presence)| !presence.maintenances.is_empty());
-    changed.denied = take_denied(app, admitted, &scope, &mut ending)?;
-    let targets = targets(&ending, &endpoint);
-    carry_out(app, admitted, MaintenanceChange { endpoint, verb: Verb::End, targets }).await?;
-    changed.done = ending.keys().chain(untouched.keys()).map(name_of).collect();
-    Ok(changed)
+        // A service without a maintenance needs no change, and so no right.
+        let (mut ending, mut untouched): (Presences, Presences) =
+            found.into_iter().partition(|(_, presence)| !presence.maintenances.is_empty());
+        changed.denied = take_denied(app, admitted, &scope, &mut ending)?;
+        changed.done = ending.keys().chain(untouched.keys()).map(name_of).collect();
+        if !ending.is_empty() {
+            // A maintenance that begins meanwhile must end for all of its services, or for none.
+            ending.extend(untouched.extract_if(.., |key, _| admitted.would_have(app, WRITE, || Names::of(key))));
+            carry_out(app, admitted, guard_of(&ending), (&endpoint, Verb::End), &ending).await?;
+        }
+        Ok(changed)
+    })
+    .await
 }
 
 /// Ends the maintenance that covers an instance, if there is one. The caller may change its service.
@@ -266,8 +273,8 @@ pub(super) async fn end_for(app: &App, admitted: &Admitted, key: &InstanceKey) -
     }
     let endpoint = Endpoint::new(&key.ip, Some(key.port));
     let presence = Presence { service: app.registry.find_service(&key.service), ..Presence::default() };
-    let targets = vec![presence.target(&key.service, &endpoint)];
-    carry_out(app, admitted, MaintenanceChange { endpoint, verb: Verb::End, targets }).await.map(drop)
+    let found = Presences::from([(key.service.clone(), presence)]);
+    carry_out(app, admitted, Guard::default(), (&endpoint, Verb::End), &found).await
 }
 
 /// Takes out the services that the caller may not change. A request for a single service fails instead.
@@ -298,8 +305,6 @@ fn absence(app: &App, member: &str) -> Option<Duration> {
 fn check_possible(app: &App, admitted: &Admitted) -> Result<()> {
     let obstacle = if app.members.others().iter().any(Member::is_nacos) {
         Error::Refused("the cluster has Nacos members".into())
-    } else if let Err(behind) = app.members.require_level(format::MAINTENANCES) {
-        behind
     } else if admitted.standing() != Standing::Current {
         admitted.standing().refusal()
     } else {
@@ -308,29 +313,39 @@ fn check_possible(app: &App, admitted: &Admitted) -> Result<()> {
     Err(Refusal::NoMaintenance.about(obstacle.message()))
 }
 
-fn targets(found: &Presences, endpoint: &Endpoint) -> Vec<Target> {
-    found.iter().map(|(key, presence)| presence.target(key, endpoint)).collect()
+/// Expects the maintenances that a search has found to stay.
+fn guard_of(found: &Presences) -> Guard {
+    let maintenances = found.values().flat_map(|presence| &presence.maintenances);
+    Guard::of_read(maintenances.map(|(key, _)| Expect::Maintenance(key.clone())))
 }
 
-/// Gives each service that loses a usable instance a guard. Fails if one of them has no other.
-fn guarded_targets(found: &Presences, endpoint: &Endpoint) -> Result<Vec<Target>> {
-    let mut targets = targets(found, endpoint);
+/// Expects each service that loses a usable instance to keep another. Fails if one of them has no other.
+fn spares(found: &Presences, endpoint: &Endpoint) -> Result<Vec<Expect>> {
+    let mut expects = Vec::new();
     let mut last_of = Vec::new();
-    for (target, presence) in targets.iter_mut().zip(found.values()).filter(|(_, presence)| presence.usable_here() > 0)
-    {
+    for (service, presence) in found.iter().filter(|(_, presence)| presence.usable_here() > 0) {
         let others = presence.usable_elsewhere(endpoint).take(MAX_OTHERS);
-        target.others = others.map(|slot| Endpoint::new(slot.ip(), Some(slot.port()))).collect();
-        if target.others.is_empty() {
-            last_of.push(name_of(&target.service));
+        let others: Vec<_> = others.map(|slot| Endpoint::new(slot.ip(), Some(slot.port()))).collect();
+        if others.is_empty() {
+            last_of.push(name_of(service));
         }
+        expects.push(Expect::Spare(service.clone(), others));
     }
-    if last_of.is_empty() { Ok(targets) } else { Err(Refusal::LastInstance.about(&some_of(&last_of))) }
+    if last_of.is_empty() { Ok(expects) } else { Err(Refusal::LastInstance.about(&some_of(&last_of))) }
 }
 
-/// Returns `false` if a guard has failed. An empty change is left out, because even that would raise the format level.
-async fn carry_out(app: &App, admitted: &Admitted, change: MaintenanceChange) -> Result<bool> {
-    if change.targets.is_empty() {
-        return Ok(true);
+/// An empty change is left out, because even that would raise the format level.
+async fn carry_out(
+    app: &App,
+    admitted: &Admitted,
+    guard: Guard,
+    (endpoint, verb): (&Endpoint, Verb),
+    found: &Presences,
+) -> Result<()> {
+    if found.is_empty() {
+        return Ok(());
     }
-    Ok(super::change(app, admitted, Command::Maintenance(Box::new(change))).await? == Outcome::Done)
+    let targets = found.iter().map(|(key, presence)| presence.target(key, endpoint)).collect();
+    let change = MaintenanceChange { endpoint: endpoint.clone(), verb, targets };
+    super::change_if(app, admitted, guard, Command::Maintenance(Box::new(change))).await.map(drop)
 }

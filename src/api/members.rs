@@ -71,10 +71,12 @@ pub(crate) async fn change_switch(
     (entry, value): (&str, &str),
     debug: bool,
 ) -> Result<()> {
-    let change = |switch| api::change(app, admitted, Command::Switch(SwitchChange { switch, debug }));
-    if let Some(switch) = switches::parse(entry, value)? {
-        return change(switch).await.map(drop);
-    }
-    let _turn = current::turn_to_merge(app, "switches").await?;
-    change(switches::with_one(&app.registry.settings().stored_switches(), entry, value)?).await.map(drop)
+    let switch = match switches::parse(entry, value)? {
+        Some(switch) => switch,
+        None => {
+            current::require(app).await?;
+            switches::with_one(&app.registry.settings().stored_switches(), entry, value)?
+        }
+    };
+    api::change(app, admitted, Command::Switch(SwitchChange { switch, debug })).await.map(drop)
 }

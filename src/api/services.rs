@@ -7,13 +7,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::selection::Selection;
-use super::{current, health_checks};
+use super::{Guard, change_with, current, health_checks};
 use crate::api::{self, Admitted, App};
 use crate::error::{Error, Refusal, Result};
-use crate::model::command::Command;
-use crate::model::{
-    ClusterKey, ClusterSettings, GROUP_SEPARATOR, Metadata, Selector, ServiceKey, ServiceSettings, group_end,
-};
+use crate::model::command::{Command, NamedClusterSettings, NamedSettings};
+use crate::model::guard::Expect;
+use crate::model::{ClusterKey, GROUP_SEPARATOR, ServiceKey, ServiceSettings, group_end};
 use crate::registry::check_cluster_name;
 pub(crate) use crate::registry::{Counts, Namespace, Protection, Service, ServiceView};
 use crate::wire::filter::Filter;
@@ -31,74 +30,71 @@ pub(crate) async fn create(app: &App, admitted: &Admitted, key: ServiceKey, sett
     api::change(app, admitted, Command::CreateService(key, settings)).await.map(drop)
 }
 
-/// The settings that a request names.
-pub(crate) struct NamedSettings {
-    pub(crate) protect_threshold: Option<f32>,
-    pub(crate) metadata: Option<Metadata>,
-    pub(crate) selector: Option<Selector>,
-}
-
-impl NamedSettings {
-    /// Returns these settings, with the `others` for those that are not named.
-    pub(crate) fn over(self, others: &ServiceSettings) -> ServiceSettings {
-        ServiceSettings {
-            protect_threshold: self.protect_threshold.unwrap_or(others.protect_threshold),
-            metadata: self.metadata.unwrap_or_else(|| others.metadata.clone()),
-            selector: self.selector.unwrap_or_else(|| others.selector.clone()),
-        }
-    }
-}
-
 /// Changes the named settings of a service that exists, and keeps the others.
 pub(crate) async fn update(app: &App, admitted: &Admitted, key: ServiceKey, named: NamedSettings) -> Result<()> {
-    if !app.has_group() {
+    let command = Command::AmendService(key.clone(), named.clone());
+    change_existing(app, admitted, &key, command, || async {
         require_known(app, &key)?;
-    }
-    let has_metadata = named.metadata.is_some();
-    let _turn = current::turn_to_merge(app, &key).await?;
-    let settings = named.over(&app.registry.find_service(&key).map(|known| known.settings()).unwrap_or_default());
-    if has_metadata {
-        settings.checked_minimum().map_err(Error::Input)?;
-    }
-    api::change(app, admitted, Command::UpdateService(key, settings)).await.map(drop)
+        named.over(&ServiceSettings::default()).checked_minimum().map_err(Error::Input)?;
+        Ok(Guard::default())
+    })
+    .await
 }
 
 /// Removes a service with the ephemeral instances that it has now, except those of connected clients. Fails if it has
 /// persistent ones, because no client would register them again.
 pub(crate) async fn delete(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
     let command = if app.has_group() {
-        let asked = app.commit.time().stamp();
-        // The check comes before the command, not inside it: members of 0.7.0 apply the same log entry without it.
-        current::require(app).await?;
-        app.registry.find_service(&key).map_or(Ok(()), |service| service.refuse_persistent())?;
-        Command::DeleteServiceAsOf(key, asked)
+        Command::DeleteServiceAsOf(key.clone(), app.commit.time().stamp())
     } else {
-        Command::DeleteService(key)
+        Command::DeleteService(key.clone())
     };
-    api::change(app, admitted, command).await.map(drop)
+    let guard = || async { Ok(Guard { given: vec![Expect::NoPersistent(key.clone())], read: Vec::new() }) };
+    change_existing(app, admitted, &key, command, guard).await
 }
 
 /// Removes a service, unless it has instances.
 pub(crate) async fn delete_if_empty(app: &App, admitted: &Admitted, key: ServiceKey) -> Result<()> {
-    api::change(app, admitted, Command::DeleteEmptyService(key)).await.map(drop)
+    change_existing(app, admitted, &key, Command::DeleteEmptyService(key.clone()), || async { Ok(Guard::default()) })
+        .await
 }
 
-/// Creates a cluster in an existing service, or replaces its settings. Without `has_metadata`, it keeps its metadata.
+/// Creates a cluster in an existing service, or changes its named settings.
 pub(crate) async fn update_cluster(
     app: &App,
     admitted: &Admitted,
     key: ClusterKey,
-    mut settings: ClusterSettings,
-    has_metadata: bool,
+    named: NamedClusterSettings,
 ) -> Result<()> {
-    check_cluster_key(app, &key)?;
-    let _turn = current::turn_to_merge(app, &key.service).await?;
-    let known = app.registry.find_service(&key.service).and_then(|service| service.cluster(&key.name)?.settings);
-    if !has_metadata && let Some(known) = known {
-        settings.metadata = known.metadata.clone();
-    }
-    let settings = health_checks::admit_settings(app, admitted, &key, settings).await?;
-    api::change(app, admitted, Command::UpdateCluster(key, settings)).await.map(drop)
+    let command = Command::AmendCluster(key.clone(), named.clone());
+    change_existing(app, admitted, &key.service, command, || async {
+        check_cluster_key(app, &key)?;
+        health_checks::admit_settings(app, admitted, &key, &named).await.map(Guard::of_read)
+    })
+    .await
+}
+
+/// Carries out a `command` that needs the service `key`, after its `check`.
+///
+/// An entry of the Raft log can't fail for a missing service, because the members may disagree on one that only has
+/// ephemeral instances. So the proposer refuses that, and expects a stored service to stay.
+async fn change_existing<F: Future<Output = Result<Guard>>>(
+    app: &App,
+    admitted: &Admitted,
+    key: &ServiceKey,
+    command: Command,
+    check: impl Fn() -> F,
+) -> Result<()> {
+    current::require(app).await?;
+    change_with(app, || async {
+        let is_stored = app.registry.is_stored(key);
+        let mut guard = check().await?;
+        if is_stored {
+            guard.read.push(Expect::Service(key.clone()));
+        }
+        api::change_if(app, admitted, guard, command.clone()).await.map(drop)
+    })
+    .await
 }
 
 /// Fails if this node has the service that is to be created.

@@ -1,10 +1,10 @@
 //! The use cases of values, which configurations refer to (`model::configuration::value`).
 //!
 //! ```text
-//!  change of a value or a text -> fill and check all that it touches -> command with the version that was checked
+//!  change of a value or a text -> fill and check all that it touches -> command that expects what was checked
 //! ```
 //!
-//! The committer only compares that version, so it needs no key, and a change that has been overtaken is checked again.
+//! The committer only compares versions, so it needs no key, and a change that has been overtaken is checked again.
 //! Each member then fills its own texts (`registry::configurations::filled`).
 //!
 //! The text of a secret leaves this module in one way only: inside of a filled text, for an application that has the
@@ -18,12 +18,11 @@ pub(super) mod rights;
 pub(super) mod troubles;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::RwLock;
 
 use super::App;
-use crate::error::{Refusal, Result};
+use crate::error::Result;
 use crate::model::configuration::reference::{Flaw, Template};
 use crate::model::configuration::value::{KeyId, SHARED, Sealed, ValueKey};
 use crate::model::configuration::{Key, Kind};
@@ -33,14 +32,11 @@ use crate::wire::syntax;
 use crate::wire::values::check_name;
 use keys::Keys;
 
-/// How often a change is checked while other members keep changing what it depends on.
-const ATTEMPTS: u64 = 20;
-
 /// What the use cases of values share.
 pub(crate) struct Shared {
     keys: Arc<Keys>,
-    /// A change of a value takes this alone, and publications with references share it. So the changes of one node never
-    /// overtake each other.
+    /// A change of a value takes this alone, and publications with references share it. So a slow check is not
+    /// wasted by a change through the same node.
     turn: RwLock<()>,
     locked_out: rights::LockedOut,
 }
@@ -92,19 +88,6 @@ fn namespace_of(text: &str) -> Result<&str> {
 fn key_of(namespace: &str, name: &str) -> Result<ValueKey> {
     check_name(name)?;
     Ok(ValueKey::new(namespace_of(namespace)?, name))
-}
-
-/// Whether the change with this `result` has been overtaken, and gets a further attempt. It waits a moment for that.
-pub(super) async fn is_tried_again<T>(result: &Result<T>, attempts: &mut u64) -> bool {
-    *attempts += 1;
-    let is_overtaken = result.as_ref().err().and_then(Refusal::of) == Some(Refusal::OutdatedValues);
-    if !is_overtaken || *attempts >= ATTEMPTS {
-        return false;
-    }
-    // Members that wait equally long would keep overtaking each other.
-    let pause_ms = fastrand::u64(..10 * *attempts);
-    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
-    true
 }
 
 fn table(app: &App) -> &Configurations {

@@ -51,8 +51,8 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
         ConfigsCommand::Diff { source, prune, no_gitignore } => {
             let options = Options { prune: *prune, read_only: true, ..options };
             let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
-            let mut request = sources::request(&server, flags, source, options, !no_gitignore)?;
-            let plan = server.plan(&mut request)?;
+            let request = sources::request(&server, flags, source, options, !no_gitignore)?;
+            let plan = server.plan(&request)?;
             screen.plan(&plan);
             let (verdict, refusals) = (Verdict::of(plan.changes_nothing()), check_refusals(&plan));
             screen.result(plan, false, json!({}));
@@ -147,7 +147,7 @@ fn apply(
     screen: &mut Screen,
 ) -> Result<Verdict> {
     request.options.message.clone_from(&change.message);
-    let plan = server.plan(&mut request)?;
+    let plan = server.plan(&request)?;
     carry_out(server, flags, plan, &change.wait, screen, |plan| {
         request.options.seen = Some(plan.entries.iter().map(|entry| entry.token.clone()).collect());
         Ok(server.apply(&request)?.change_set)

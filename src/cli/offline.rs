@@ -18,6 +18,8 @@ use crate::wire::maintenance::{Site, Spread};
 
 /// A cache that counts whole seconds, like that of nginx, keeps an answer this much longer than its TTL.
 const DNS_MARGIN: Duration = Duration::from_secs(1);
+/// A member that lacks an instance for longer than this is not merely a moment behind the others.
+const LAG: Duration = Duration::from_secs(1);
 
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
@@ -65,7 +67,7 @@ fn reason(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn run(flags: &OfflineFlags) -> Result<Verdict> {
-    let client = SiteClient::enter(&flags.place, flags.wait)?;
+    let client = SiteClient::enter(&flags.place)?;
     let before = client.site()?;
     if before.services.is_empty() {
         client.remark_nothing(&before);
@@ -93,7 +95,8 @@ pub(super) fn run(flags: &OfflineFlags) -> Result<Verdict> {
     Ok(Verdict::of(is_whole && behind.is_empty()))
 }
 
-/// Begins the maintenances, or sets `enabled=false`. Returns the refusal if the guard has kept all as it is.
+/// Begins the maintenances, or sets `enabled=false`. Returns the refusal if a service would lose its last usable instance,
+/// so that all stays as it was.
 fn take_offline(
     client: &SiteClient<'_>,
     flags: &OfflineFlags,
@@ -105,7 +108,8 @@ fn take_offline(
         let error = match client.begin(flags.reason.as_deref().unwrap_or_default(), keeps_last) {
             Ok(changed) => {
                 report.note_denied(before, &changed.denied);
-                return None;
+                let undo = || end_new_maintenances(client, before);
+                return if keeps_last { undo_if_emptied(client, before, undo) } else { None };
             }
             Err(error) => error,
         };
@@ -121,18 +125,52 @@ fn take_offline(
             }
         }
     }
-    let refusal = |last_of: Vec<&Name>| (!last_of.is_empty()).then(|| Refusal::LastInstance.about(&some_of(&last_of)));
     let last = before.services.iter().filter(|share| share.usable_here > 0 && share.usable_elsewhere == 0);
-    if keeps_last && let Some(refusal) = refusal(last.map(|share| &share.service).collect()) {
+    if keeps_last && let Some(refusal) = refusal(&last.map(|share| &share.service).collect::<Vec<_>>()) {
         return Some(refusal);
     }
     let due: Vec<_> = before.instances.iter().filter(|one| one.instance.enabled).collect();
     report.set_enabled(due.clone());
-    if !keeps_last {
-        return None;
+    let undo = || {
+        let mut report = Report::new(client, before, true);
+        report.set_enabled(due);
+        report.remark_failures();
+    };
+    if keeps_last { undo_if_emptied(client, before, undo) } else { None }
+}
+
+fn refusal(last_of: &[&Name]) -> Option<Error> {
+    if last_of.is_empty() { None } else { Some(Refusal::LastInstance.about(&some_of(last_of))) }
+}
+
+/// Looks at all members after the change, and calls `undo` if a service has no other usable instance. No guard covers
+/// ephemeral instances, but of two deploys at once, the later one to look sees the other.
+fn undo_if_emptied(client: &SiteClient<'_>, before: &Site, undo: impl FnOnce()) -> Option<Error> {
+    let served = before.services.iter().filter(|share| share.usable_here > 0).map(|share| share.service.clone());
+    let served: Vec<Name> = served.collect();
+    let deadline = Instant::now() + LAG;
+    let refusal = loop {
+        let here = emptied(before, &client.site().ok()?);
+        if !here.is_empty() {
+            break refusal(&here);
+        }
+        let anywhere = client.spread(&served).ok()?.without_others;
+        // Another member may not know yet of an instance that has just been put online.
+        if anywhere.is_empty() || Instant::now() >= deadline {
+            break refusal(&Vec::from_iter(&anywhere));
+        }
+        sleep(PAUSE / 5);
+    };
+    refusal.inspect(|_| undo())
+}
+
+/// Ends the maintenances of those instances that had none `before`. So an earlier one at another port of the host stays.
+fn end_new_maintenances(client: &SiteClient<'_>, before: &Site) {
+    for one in before.instances.iter().filter(|one| !one.instance.maintenance) {
+        if let Err(error) = client.end_for(one) {
+            terminal::remark(&format!("the maintenance of {} stays: {}", one.service, error.message()));
+        }
     }
-    // These changes carry no guard. Of two deploys at once, at least one sees the other afterwards.
-    refusal(emptied(before, &client.site().ok()?)).inspect(|_| Report::new(client, before, true).set_enabled(due))
 }
 
 /// Returns the services that have lost their last usable instance.

@@ -45,7 +45,7 @@ pub(super) struct OnlineFlags {
 
 pub(super) fn run(flags: &OnlineFlags) -> Result<Verdict> {
     let began = Instant::now();
-    let client = SiteClient::enter(&flags.place, flags.wait)?;
+    let client = SiteClient::enter(&flags.place)?;
     let before = client.site()?;
     // A wait may begin before the new process has registered.
     if before.services.is_empty() && (!flags.wait || client.has_other_namespaces(&before)) {

@@ -130,7 +130,7 @@ impl Remote {
                 Error::Denied(format!("{user} lacks a right at {place}: {needed}"))
             }
             (404 | 410 | 501, ..) => Error::Refused(format!(
-                "{place} doesn't know this command; check the path in the URL, and that it is nacre 0.7 or later"
+                "{place} doesn't know this command; check the path in the URL, and that it is nacre 0.8 or later"
             )),
             (500.., ..) => Error::Unavailable(format!("{place} has answered with {reply}")),
             _ => Error::Refused(format!("{place} has answered with {reply}")),

@@ -1,11 +1,7 @@
 //! Has what `nacre offline` and `nacre online` share: their flags, and their requests about one address.
-//!
-//! A server of 0.7.0 has no maintenances, and neither shows other namespaces nor supports a wait.
 
 mod report;
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
@@ -14,12 +10,12 @@ use super::remote::{Remote, ServiceFlags, target};
 use super::terminal;
 use crate::client::Reply;
 use crate::client::endpoint::Fault;
-use crate::error::{Error, Refusal, Result};
+use crate::error::{Error, Result};
 use crate::model::address::ip_of;
 use crate::model::maintenance::Endpoint;
 use crate::wire::inventory::{Found, Name};
 use crate::wire::json;
-use crate::wire::maintenance::{Changed, Share, Site, Spread};
+use crate::wire::maintenance::{Changed, Site, Spread};
 pub(super) use report::Report;
 
 /// The time between two questions of a wait.
@@ -60,23 +56,18 @@ pub(super) struct SiteClient<'f> {
     /// The id of the namespace.
     namespace: String,
     port: String,
-    /// Whether the command can't do without the routes of maintenances.
-    needs_maintenances: bool,
-    /// Whether the server has turned out to lack them.
-    is_old: Cell<bool>,
 }
 
 impl<'f> SiteClient<'f> {
     /// Finds the server, and logs in.
-    pub(super) fn enter(flags: &'f AddressFlags, waits: bool) -> Result<Self> {
+    pub(super) fn enter(flags: &'f AddressFlags) -> Result<Self> {
         let remote = Remote::find(&flags.common.server)?;
         let namespace = match flags.common.namespace.as_deref() {
             Some(ALL_NAMESPACES) => remote.enter(None).map(|_| ALL_NAMESPACES.to_owned())?,
             named => remote.enter(named)?,
         };
         let port = flags.address.port.map(|port| port.to_string()).unwrap_or_default();
-        let needs_maintenances = waits || namespace == ALL_NAMESPACES;
-        Ok(Self { remote, flags, namespace, port, needs_maintenances, is_old: Cell::new(false) })
+        Ok(Self { remote, flags, namespace, port })
     }
 
     fn params(&self) -> Vec<(&str, &str)> {
@@ -89,26 +80,10 @@ impl<'f> SiteClient<'f> {
 
     /// Returns all that is at the address.
     pub(super) fn site(&self) -> Result<Site> {
-        let reply = self.remote.client.get(&self.target("/v1/maintenances/site", &[]))?;
-        if !reply.as_ref().is_ok_and(|reply| reply.is_missing() || reply.status() == 501) {
-            return self.remote.read(reply);
-        }
-        if self.needs_maintenances {
-            let place = self.remote.client.place();
-            return Err(Error::Refused(format!("--wait and --namespace '*' need nacre 0.8 or later at {place}")));
-        }
-        self.is_old.set(true);
-        let instances: Vec<Found> = self.remote.get("/v1/inventory/instances", &self.params())?;
-        let names: BTreeSet<_> = instances.iter().map(|one| one.service.clone()).collect();
-        let services =
-            names.into_iter().map(|service| Share { service, usable_here: 0, usable_elsewhere: 0 }).collect();
-        Ok(Site { services, instances, ..Site::default() })
+        self.remote.get("/v1/maintenances/site", &self.params())
     }
 
     pub(super) fn begin(&self, reason: &str, keeps_last: bool) -> Result<Changed> {
-        if self.is_old.get() {
-            return Err(Refusal::NoMaintenance.about("the server is older than nacre 0.8"));
-        }
         let target = self.target("/v1/maintenances", &[("reason", reason), ("keepLast", &keeps_last.to_string())]);
         self.read(self.remote.client.post_query(&target))
     }
@@ -117,6 +92,17 @@ impl<'f> SiteClient<'f> {
     pub(super) fn end(&self, waited: Option<Duration>) -> Result<Changed> {
         let waited_ms = waited.map(|time| time.as_millis().to_string()).unwrap_or_default();
         self.read(self.remote.client.delete(&self.target("/v1/maintenances", &[("backWithinMs", &waited_ms)])))
+    }
+
+    /// Ends the maintenance of one instance.
+    pub(super) fn end_for(&self, Found { service, instance }: &Found) -> Result<Changed> {
+        let params = [
+            ("namespaceId", &*service.namespace_id),
+            ("serviceName", &service.grouped()),
+            ("ip", &instance.ip),
+            ("port", &instance.port.to_string()),
+        ];
+        self.read(self.remote.client.delete(&target("/v1/maintenances", &params)))
     }
 
     pub(super) fn spread(&self, services: &[Name]) -> Result<Spread> {

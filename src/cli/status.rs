@@ -59,7 +59,7 @@ fn report(flags: &StatusFlags) -> Result<Verdict> {
         }
     };
     terminal::print(&if flags.json { terminal::json(&status) } else { text(&place, &status) })?;
-    Ok(if status.ready && refusal(&status).is_none() { Verdict::Good } else { Verdict::Bad })
+    Ok(if status.ready && status.refusal.is_none() { Verdict::Good } else { Verdict::Bad })
 }
 
 /// Returns the reason with which the readiness probe fails, if it does.
@@ -68,18 +68,9 @@ fn unreadiness(remote: &Remote) -> Option<String> {
     Some(reply.text()?.split_once("not in readiness: ")?.1.to_owned())
 }
 
-/// Returns why changes would fail. Nodes of 0.7.0 send no `refusal`, so the status that an operator has set is read too.
-fn refusal(Status { refusal, server_status, .. }: &Status) -> Option<String> {
-    if server_status == "UP" {
-        refusal.clone()
-    } else {
-        Some(format!("an operator has set the status {server_status}"))
-    }
-}
-
 fn text(place: &str, status: &Status) -> String {
     let Status { version, commit, counts, .. } = status;
-    let state = match (&status.reason, refusal(status)) {
+    let state = match (&status.reason, &status.refusal) {
         (Some(reason), _) => format!("not ready: {reason}"),
         (None, Some(reason)) => format!("refuses changes: {reason}"),
         (None, None) => "ready".to_owned(),

@@ -182,10 +182,6 @@ fn without_blank_ends(saved: String) -> String {
 fn read<T: DeserializeOwned>(remote: &Remote, reply: Result<Reply, Fault>) -> Result<T> {
     match reply {
         Ok(reply) if reply.is_bad_request() => Err(Error::Input(reply.reason())),
-        Ok(reply) if reply.is_missing() || reply.status() == 501 => Err(Error::Refused(format!(
-            "{} has no values; check the path in the URL, and that it is nacre 0.8 or later",
-            remote.client.place()
-        ))),
         reply => remote.read(reply),
     }
 }

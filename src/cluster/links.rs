@@ -37,9 +37,9 @@ pub(crate) struct Pulse {
     pub(crate) is_unled: bool,
     /// What its system clock shows, in Unix ms.
     pub(crate) clock_ms: Option<u64>,
-    /// The hashes of the addresses that its clients share with those of other members. A member that sends this field
-    /// takes the pulses of its peers as renewals of their clients' instances (`registry::leases`).
-    pub(crate) shared: Option<Vec<u64>>,
+    /// The hashes of the addresses that its clients share with those of other members. It takes the pulses of its peers
+    /// as renewals of their clients' instances (`registry::leases`).
+    pub(crate) shared: Vec<u64>,
     /// Whether it has instances whose clients it has not heard since its start. Such a pulse renews nothing.
     pub(crate) awaits_clients: bool,
     /// The set of its areas that need a login (`auth::Area`). It is `None` while a new member takes them from its peers.

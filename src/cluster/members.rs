@@ -18,7 +18,7 @@ use parking_lot::RwLock;
 
 use super::host::Host;
 use super::ownership::Ownership;
-use crate::error::{Error, Result};
+use crate::error::{Refusal, Result};
 use crate::model::format::{self, Level};
 use crate::model::member::{Extend, FORMAT_LEVEL, Member, OUTDATED, RELEASE, State};
 use crate::model::release;
@@ -307,7 +307,7 @@ impl Members {
             return Ok(());
         }
         let behind = behind.join(", ");
-        Err(Error::Refused(format!("this change needs format level {needed}; upgrade these members first: {behind}")))
+        Err(Refusal::Level.about(&format!("{needed}; upgrade these members first: {behind}")))
     }
 
     /// Returns the state of the member at `address`, or `None` if there is no such member.

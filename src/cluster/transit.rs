@@ -81,7 +81,6 @@ mod tests {
 
     #[test]
     fn a_late_message_still_says_that_a_client_is_presumed_dead() {
-        // This is the marker that 0.6.0 sends.
         let presumed = Fact { age_ms: Some(u64::MAX - 1), ..fact(true) };
         assert_eq!(Age::Presumed { delay_ms: 0 }.encode(), presumed.age_ms);
         let facts = Facts { services: Vec::new(), instances: vec![presumed] };

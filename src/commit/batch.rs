@@ -93,18 +93,20 @@ impl Entry {
     /// - `changed`: the command has changed data that are stored on disk, or the health of an instance.
     /// - `unchanged`: there was nothing to change. Commands that only record a heartbeat or create an empty service in
     ///   memory are also counted here.
-    /// - `rejected`: the command was not possible, for example because the service is unknown.
+    /// - `rejected`: the command was not possible, for example because the service is unknown or its guard is unmet.
     /// - `unstored`: the command has failed, because the store on disk is broken.
     fn result(&self, is_refused: bool) -> &'static str {
         match &self.outcome {
-            Err(_) => "rejected",
-            Ok(_) if is_refused => "unstored",
-            Ok(_) if self.steps.iter().any(|step| matches!(step, Step::Row { .. } | Step::SetHealth { .. })) => {
-                "changed"
-            }
-            Ok(_) => "unchanged",
+            outcome if is_rejected(outcome) => "rejected",
+            _ if is_refused => "unstored",
+            _ if self.steps.iter().any(|step| matches!(step, Step::Row { .. } | Step::SetHealth { .. })) => "changed",
+            _ => "unchanged",
         }
     }
+}
+
+fn is_rejected(outcome: &Result<Outcome>) -> bool {
+    matches!(outcome, Err(_) | Ok(Outcome::Unmet(_)))
 }
 
 /// Whether the command changes switches for debugging, which are not stored.
@@ -171,22 +173,23 @@ impl Batch {
         let updater = super::stamp::node_of_fresh_update(&request, cluster_time);
         let Request { command, stamp, waiter, agreed, author } = request;
         self.footprint.add(&command);
-        let cause = Cause::from(&command);
+        let command = command.unguarded();
+        let cause = Cause::from(command);
         let Resolved { mut steps, outcome } =
             resolved.unwrap_or_else(|error| Resolved { steps: Vec::new(), outcome: Err(error) });
         steps.retain(confirm_removal);
         let request = agreed.is_none().then_some(stamp);
         steps.retain_mut(|step| super::stamp::stamp(step, request, updater, registry));
         steps.iter().for_each(|step| self.next_ids.note(step));
-        let lines = if outcome.is_ok() { logging::SettingLine::of(&command, &steps) } else { Vec::new() };
+        let lines = if is_rejected(&outcome) { Vec::new() } else { logging::SettingLine::of(command, &steps) };
         self.void_subscriptions(&mut steps, registry);
         let entry = Entry {
-            name: status::name(&command),
+            name: status::name(command),
             cause,
-            needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(&command),
-            is_lasting: is_lasting(&command, cause, &steps),
+            needs_store: agreed.is_none() && !command.is_observed() && !is_for_memory(command),
+            is_lasting: is_lasting(command, cause, &steps),
             lines,
-            deed: Deed::of(&command, author, agreed.is_some()),
+            deed: Deed::of(command, author, agreed.is_some()),
             steps,
             outcome,
             waiter,

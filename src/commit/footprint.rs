@@ -9,13 +9,13 @@
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, Hash};
-use std::mem::{Discriminant, discriminant};
 
 use foldhash::fast::FixedState;
 
 use crate::model::command::Command;
 use crate::model::configuration::{ConfigurationChange, Draft, Key, NumberedPiece};
 use crate::model::fact::Fact;
+use crate::model::guard::Expect;
 use crate::model::{Instance, InstanceKey, ServiceKey};
 use crate::registry::is_cluster_name;
 
@@ -30,7 +30,7 @@ pub(super) struct Footprint {
     numbered: Hashes,
     /// The services that a command of the batch reads or writes completely.
     whole_services: Hashes,
-    node_wide: HashSet<Discriminant<Command>>,
+    node_wide: HashSet<Table>,
     /// The keys of the configurations that the batch changes, and the ids of the texts of which it stores pieces.
     configurations: Hashes,
     /// Whether the batch contains a command that may read or write all data.
@@ -43,6 +43,15 @@ fn hash<T: Hash>(key: &T) -> u64 {
     FixedState::default().hash_one(key)
 }
 
+/// Data of the whole node, which are only told apart by their kind.
+#[derive(PartialEq, Eq, Hash)]
+enum Table {
+    Switches,
+    Labels,
+    Accounts,
+    Maintenances,
+}
+
 /// The part of the registry that a command reads and writes.
 enum Reach<'a> {
     Instance(&'a InstanceKey),
@@ -52,9 +61,7 @@ enum Reach<'a> {
     Facts(&'a [Fact]),
     Exchange(&'a [(InstanceKey, Instance)], &'a [InstanceKey]),
     WholeService(&'a ServiceKey),
-    /// The command changes settings of the whole node, for example user accounts. The value is the type of the command.
-    /// Commands of different types never change the same settings.
-    NodeWide(Discriminant<Command>),
+    NodeWide(Table),
     /// The command stores these pieces and publishes these drafts.
     Texts(&'a [NumberedPiece], &'a [Draft]),
     Configurations(&'a [Key]),
@@ -98,16 +105,19 @@ fn reach(command: &Command) -> Reach<'_> {
         Command::ChangeMetadata(key, ..)
         | Command::CreateService(key, _)
         | Command::UpdateService(key, _)
+        | Command::AmendService(key, _)
         | Command::DeleteService(key)
         | Command::DeleteServiceAsOf(key, _)
         | Command::DeleteEmptyService(key)
         | Command::CleanService(key)
         | Command::CleanClusters(key, _) => Reach::WholeService(key),
         Command::Withdraw(keys) => Reach::Exchange(&[], keys),
-        Command::UpdateCluster(key, _) => Reach::WholeService(&key.service),
-        Command::Switch(_) | Command::Label(_) | Command::Account(_) | Command::Maintenance(_) => {
-            Reach::NodeWide(discriminant(command))
-        }
+        Command::UpdateCluster(key, _) | Command::AmendCluster(key, _) => Reach::WholeService(&key.service),
+        Command::Switch(_) => Reach::NodeWide(Table::Switches),
+        Command::Label(_) => Reach::NodeWide(Table::Labels),
+        Command::Account(_) => Reach::NodeWide(Table::Accounts),
+        Command::Maintenance(_) => Reach::NodeWide(Table::Maintenances),
+        Command::If(_, command) => reach(command),
         Command::PeerHealth(key, _) => Reach::WholeService(key),
         // This command adopts instances from another node and may also create services. Creating a service twice does
         // no harm, so only the instances can conflict with other commands.
@@ -118,15 +128,35 @@ fn reach(command: &Command) -> Reach<'_> {
             ConfigurationChange::Remove(keys, _) => Reach::Configurations(keys),
             ConfigurationChange::StopBeta(key)
             | ConfigurationChange::EndVariant(key, ..)
+            | ConfigurationChange::PromoteAs(Draft { key, .. }, _)
             | ConfigurationChange::Promote(key, ..) => Reach::Configurations(std::slice::from_ref(key)),
             ConfigurationChange::Prune { .. } | ConfigurationChange::Trim(_) => Reach::Everything,
             ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
             ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => Reach::Everything,
-            ConfigurationChange::Guarded(..) => Reach::Everything,
+            ConfigurationChange::Guarded(..) | ConfigurationChange::PutValue(..) => Reach::Everything,
+            ConfigurationChange::Restore { .. } => Reach::Everything,
         },
         Command::Subscriptions(_) | Command::Nothing => Reach::Nothing,
         Command::Install(_) | Command::InstallPiece(_) | Command::Forget(_) => Reach::Everything,
     }
+}
+
+/// Returns what the guard of `command` reads.
+fn reach_of_guard(command: &Command) -> impl Iterator<Item = Reach<'_>> {
+    let expects = if let Command::If(expects, _) = command { expects.as_slice() } else { &[] };
+    expects.iter().map(|expect| match expect {
+        Expect::Version(key, _) | Expect::Current(key, _) | Expect::Traits(key, _) | Expect::Md5(key, ..) => {
+            Reach::Configurations(std::slice::from_ref(key))
+        }
+        // A command that writes a value has a batch of its own.
+        Expect::Value(..) => Reach::Nothing,
+        Expect::Uses(..) => Reach::Everything,
+        Expect::Service(key) | Expect::NoPersistent(key) => Reach::WholeService(key),
+        Expect::Cluster(key, _) | Expect::Hosts(key, _) => Reach::WholeService(&key.service),
+        Expect::Instance(key, _) => Reach::Instance(key),
+        Expect::Maintenance(_) | Expect::Spare(..) => Reach::NodeWide(Table::Maintenances),
+        Expect::Password(..) | Expect::Role(_) => Reach::NodeWide(Table::Accounts),
+    })
 }
 
 fn takes_id(key: &InstanceKey, instance: &Instance) -> bool {
@@ -136,10 +166,11 @@ fn takes_id(key: &InstanceKey, instance: &Instance) -> bool {
 impl Footprint {
     /// Returns whether `command` reads or writes something that an earlier command in the batch also reads or writes.
     pub(super) fn conflicts_with(&self, command: &Command) -> bool {
-        if self.everything {
-            return true;
-        }
-        match reach(command) {
+        self.everything || self.meets(reach(command)) || reach_of_guard(command).any(|reach| self.meets(reach))
+    }
+
+    fn meets(&self, reach: Reach<'_>) -> bool {
+        match reach {
             Reach::Instance(key) => self.touches(key),
             Reach::Numbered(key) => self.touches(key) || self.services.contains(&hash(&key.service)),
             Reach::Facts(facts) => facts.iter().any(|fact| self.touches(&fact.key)),
@@ -160,7 +191,12 @@ impl Footprint {
 
     /// Records which data `command` reads and writes.
     pub(super) fn add(&mut self, command: &Command) {
-        match reach(command) {
+        self.cover(reach(command));
+        reach_of_guard(command).for_each(|reach| self.cover(reach));
+    }
+
+    fn cover(&mut self, reach: Reach<'_>) {
+        match reach {
             Reach::Instance(key) => self.touch(key),
             Reach::Numbered(key) => {
                 self.instances.insert(hash(key));

@@ -10,6 +10,7 @@
 mod account;
 mod configuration;
 mod connected;
+mod guard;
 mod health;
 mod install;
 mod instance;
@@ -280,8 +281,19 @@ pub(super) fn resolve(visible: Visible<'_>, command: &Command, stamp: Stamp, now
         Command::PeerHealth(service, reported) => Ok(merge::health(registry, service, reported)),
         Command::Install(rows) => Ok(install::install(registry, rows)),
         Command::InstallPiece(rows) => Ok(install::install_piece(registry, rows)),
-        Command::Configuration(change) => configuration::resolve(visible, change),
+        Command::Configuration(change) => configuration::resolve(registry, change),
         Command::Maintenance(change) => maintenance::change(registry.maintenances(), change),
         Command::Nothing => Ok(Resolved::nothing()),
+        Command::If(expects, command) => match guard::unmet(registry, expects) {
+            unmet if unmet.is_empty() => resolve(visible, command, stamp, now_ms),
+            unmet => Ok(Resolved { outcome: Ok(Outcome::Unmet(unmet)), ..Resolved::nothing() }),
+        },
+        Command::AmendService(key, named) => {
+            service::update(visible, key, &named.over(&registry.service_settings(key)))
+        }
+        Command::AmendCluster(key, named) => {
+            let settings = named.over(&registry.cluster_settings(key), &registry.persistent_in(key));
+            service::update_cluster(visible, key, &settings.map_err(Error::Input)?)
+        }
     }
 }

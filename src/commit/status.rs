@@ -31,12 +31,12 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::Expire { .. } => "expire",
         Command::CheckedHealth { .. } | Command::CheckedPort(..) => "checked_health",
         Command::CreateService(..) => "create_service",
-        Command::UpdateService(..) => "update_service",
+        Command::UpdateService(..) | Command::AmendService(..) => "update_service",
         Command::DeleteService(..) | Command::DeleteServiceAsOf(..) | Command::DeleteEmptyService(_) => {
             "delete_service"
         }
         Command::CleanService(..) => "clean_service",
-        Command::UpdateCluster(..) => "update_cluster",
+        Command::UpdateCluster(..) | Command::AmendCluster(..) => "update_cluster",
         Command::Switch(..) => "switch",
         Command::Label(..) => "label",
         Command::Account(..) => "account",
@@ -49,6 +49,7 @@ pub(super) fn name(command: &Command) -> &'static str {
         Command::Nothing => "nothing",
         Command::CleanClusters(..) => "clean_clusters",
         Command::Forget(_) => "forget",
+        Command::If(_, command) => name(command),
     }
 }
 

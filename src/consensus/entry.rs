@@ -14,11 +14,13 @@ use crate::commit::Author;
 use crate::error::{Error, Result};
 use crate::model::account::AccountChange;
 use crate::model::command::{
-    Address, Command, LabelChange, MetadataChange, Outcome, Patch, Scope, Switch, SwitchChange,
+    Address, Command, LabelChange, MetadataChange, NamedClusterSettings, NamedSettings, Outcome, Patch, Scope, Switch,
+    SwitchChange,
 };
 use crate::model::configuration::{ConfigurationChange, Key, Signature, detail};
 use crate::model::fact::Stamp;
 use crate::model::format::{self, Level};
+use crate::model::guard::Expect;
 use crate::model::maintenance::MaintenanceChange;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
 use crate::registry::is_service_name;
@@ -84,12 +86,113 @@ enum LoggedCommand {
     /// Another command with its author.
     Signed(Signature, Box<LoggedCommand>),
     Maintenance(Box<MaintenanceChange>),
+    If(Vec<Expect>, Box<LoggedCommand>),
+    AmendService(ServiceKey, NamedSettings),
+    AmendCluster(ClusterKey, NamedClusterSettings),
 }
 
 impl LoggedCommand {
+    fn of(command: &Command) -> Result<Self> {
+        if let Command::If(expects, command) = command {
+            return Ok(Self::If(expects.clone(), Box::new(Self::of(command)?)));
+        }
+        Ok(match command.clone() {
+            Command::Register(key, instance) => Self::Register(key, instance),
+            Command::Deregister(key) => Self::Deregister(key),
+            Command::Replace(key, instance, described) => Self::Replace(key, instance, described),
+            Command::Patch(address, patch) => Self::Patch(address, patch),
+            Command::Amend(address, patch) => Self::Amend(address, patch),
+            Command::ChangeMetadata(service, scope, change) => Self::ChangeMetadata(service, scope, change),
+            Command::CreateService(key, settings) => Self::CreateService(key, settings),
+            Command::UpdateService(key, settings) => Self::UpdateService(key, settings),
+            Command::DeleteService(key) => Self::DeleteService(key),
+            Command::DeleteServiceAsOf(key, asked) => Self::DeleteServiceAsOf(key, asked),
+            // Both store the same rows, so the deletion needs no format level of its own.
+            Command::CleanService(key) | Command::DeleteEmptyService(key) => Self::CleanService(key),
+            Command::UpdateCluster(key, settings) => Self::UpdateCluster(key, settings),
+            Command::Switch(SwitchChange { switch: Switch::All(all), .. }) => {
+                let json = serde_json::to_string(&all);
+                Self::AllSwitches(json.map_err(|fault| Error::Refused(format!("can't encode the switches: {fault}")))?)
+            }
+            Command::Switch(SwitchChange { switch, .. }) => Self::Switch(switch),
+            Command::Label(change) => Self::Label(change),
+            Command::Account(change) => Self::Account(change),
+            Command::Configuration(change) => Self::Configuration(change),
+            Command::Maintenance(change) => Self::Maintenance(change),
+            Command::AmendService(key, named) => Self::AmendService(key, named),
+            Command::AmendCluster(key, named) => Self::AmendCluster(key, named),
+            Command::If(..)
+            | Command::SetHealth(..)
+            | Command::TurnHealthy(_)
+            | Command::Reopen(_)
+            | Command::TurnUnhealthy { .. }
+            | Command::Presume { .. }
+            | Command::Expire { .. }
+            | Command::CheckedHealth { .. }
+            | Command::CheckedPort(..)
+            | Command::PatchEphemeral(..)
+            | Command::CleanClusters(..)
+            | Command::Subscriptions(_)
+            | Command::Merge(_)
+            | Command::Forget(_)
+            | Command::PeerHealth(..)
+            | Command::Exchange { .. }
+            | Command::Override(..)
+            | Command::OverrideAnew(..)
+            | Command::ResetOverride(_)
+            | Command::PutBack(..)
+            | Command::Bury(..)
+            | Command::Withdraw(_)
+            | Command::Nothing
+            | Command::Install(_)
+            | Command::InstallPiece(_) => return Err(Error::Refused("this command is not replicated by Raft".into())),
+        })
+    }
+
+    fn into_command(self) -> Result<Command> {
+        let switch = |switch| Command::Switch(SwitchChange { switch, debug: false });
+        Ok(match self {
+            Self::Signed(..) => return Err(Error::Storage("a command has two authors".into())),
+            Self::Register(key, instance) => Command::Register(key, instance),
+            Self::Deregister(key) => Command::Deregister(key),
+            Self::Replace(key, instance, described) => Command::Replace(key, instance, described),
+            Self::Patch(address, patch) => Command::Patch(address, patch),
+            Self::Amend(address, patch) => Command::Amend(address, patch),
+            Self::ChangeMetadata(service, scope, change) => Command::ChangeMetadata(service, scope, change),
+            Self::CreateService(key, settings) => Command::CreateService(key, settings),
+            Self::UpdateService(key, settings) => Command::UpdateService(key, settings),
+            Self::DeleteService(key) => Command::DeleteService(key),
+            Self::DeleteServiceAsOf(key, asked) => Command::DeleteServiceAsOf(key, asked),
+            Self::CleanService(key) => Command::CleanService(key),
+            Self::UpdateCluster(key, settings) => Command::UpdateCluster(key, settings),
+            Self::Switch(one) => switch(one),
+            Self::AllSwitches(json) => {
+                let all = serde_json::from_str(&json);
+                switch(Switch::All(Box::new(
+                    all.map_err(|fault| Error::Storage(format!("can't decode the switches: {fault}")))?,
+                )))
+            }
+            Self::Configuration(change) => Command::Configuration(change),
+            Self::Maintenance(change) => Command::Maintenance(change),
+            Self::Label(change) => Command::Label(change),
+            Self::Account(change) => Command::Account(change),
+            Self::If(expects, command) => Command::If(expects, Box::new(command.into_command()?)),
+            Self::AmendService(key, named) => Command::AmendService(key, named),
+            Self::AmendCluster(key, named) => Command::AmendCluster(key, named),
+        })
+    }
+
     /// Returns the lowest format level that knows this command.
     fn level(&self) -> Level {
         match self {
+            Self::If(..) | Self::AmendService(..) | Self::AmendCluster(..) | Self::Switch(Switch::Named(..)) => {
+                format::GUARDS
+            }
+            Self::Configuration(
+                ConfigurationChange::PutValue(..)
+                | ConfigurationChange::PromoteAs(..)
+                | ConfigurationChange::Restore { .. },
+            ) => format::GUARDS,
             Self::Register(InstanceKey { service, .. }, _)
             | Self::CreateService(service, _)
             | Self::UpdateService(service, _)
@@ -104,10 +207,11 @@ impl LoggedCommand {
             Self::DeleteService(_) | Self::CleanService(_) | Self::UpdateCluster(..) => format::BASE,
             Self::Switch(_) | Self::AllSwitches(_) | Self::Label(_) | Self::Account(_) => format::BASE,
             Self::DeleteServiceAsOf(..) => format::LAYERS,
-            Self::Configuration(ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..)) => {
-                format::VALUES
-            }
-            Self::Configuration(ConfigurationChange::Guarded(..)) => format::GUARDS,
+            Self::Configuration(
+                ConfigurationChange::SetValue { .. }
+                | ConfigurationChange::Checked(..)
+                | ConfigurationChange::Guarded(..),
+            ) => format::VALUES,
             Self::Configuration(ConfigurationChange::Trim(_)) => format::TRIM,
             Self::Configuration(ConfigurationChange::Apply { .. }) => format::CHANGE_SETS,
             Self::Configuration(ConfigurationChange::EndVariant(..) | ConfigurationChange::Promote(..)) => {
@@ -153,63 +257,14 @@ impl EncodedCommand {
     /// [`Error::Input`] if the command is too large, and [`Error::Refused`] if commands of this type are not replicated
     /// by Raft.
     pub(super) fn by(command: &Command, author: Option<&Signature>) -> Result<Self> {
-        let form = match command.clone() {
-            Command::Register(key, instance) => LoggedCommand::Register(key, instance),
-            Command::Deregister(key) => LoggedCommand::Deregister(key),
-            Command::Replace(key, instance, described) => LoggedCommand::Replace(key, instance, described),
-            Command::Patch(address, patch) => LoggedCommand::Patch(address, patch),
-            Command::Amend(address, patch) => LoggedCommand::Amend(address, patch),
-            Command::ChangeMetadata(service, scope, change) => LoggedCommand::ChangeMetadata(service, scope, change),
-            Command::CreateService(key, settings) => LoggedCommand::CreateService(key, settings),
-            Command::UpdateService(key, settings) => LoggedCommand::UpdateService(key, settings),
-            Command::DeleteService(key) => LoggedCommand::DeleteService(key),
-            Command::DeleteServiceAsOf(key, asked) => LoggedCommand::DeleteServiceAsOf(key, asked),
-            // Both store the same rows, so the deletion needs no format level of its own.
-            Command::CleanService(key) | Command::DeleteEmptyService(key) => LoggedCommand::CleanService(key),
-            Command::UpdateCluster(key, settings) => LoggedCommand::UpdateCluster(key, settings),
-            Command::Switch(SwitchChange { switch: Switch::All(all), .. }) => {
-                let json = serde_json::to_string(&all);
-                LoggedCommand::AllSwitches(
-                    json.map_err(|fault| Error::Refused(format!("can't encode the switches: {fault}")))?,
-                )
-            }
-            Command::Switch(SwitchChange { switch, .. }) => LoggedCommand::Switch(switch),
-            Command::Label(change) => LoggedCommand::Label(change),
-            Command::Account(change) => LoggedCommand::Account(change),
-            Command::Configuration(change) => LoggedCommand::Configuration(change),
-            Command::Maintenance(change) => LoggedCommand::Maintenance(change),
-            Command::SetHealth(..)
-            | Command::TurnHealthy(_)
-            | Command::Reopen(_)
-            | Command::TurnUnhealthy { .. }
-            | Command::Presume { .. }
-            | Command::Expire { .. }
-            | Command::CheckedHealth { .. }
-            | Command::CheckedPort(..)
-            | Command::PatchEphemeral(..)
-            | Command::CleanClusters(..)
-            | Command::Subscriptions(_)
-            | Command::Merge(_)
-            | Command::Forget(_)
-            | Command::PeerHealth(..)
-            | Command::Exchange { .. }
-            | Command::Override(..)
-            | Command::OverrideAnew(..)
-            | Command::ResetOverride(_)
-            | Command::PutBack(..)
-            | Command::Bury(..)
-            | Command::Withdraw(_)
-            | Command::Nothing
-            | Command::Install(_)
-            | Command::InstallPiece(_) => return Err(Error::Refused("this command is not replicated by Raft".into())),
-        };
+        let form = LoggedCommand::of(command)?;
         let form = match author {
             Some(author) => LoggedCommand::Signed(author.clone(), Box::new(form)),
             None => form,
         };
         let mut bytes = vec![form.level()];
         bytes.extend(codec::encode(&form)?);
-        let is_change_set = matches!(command, Command::Configuration(change) if change.is_change_set());
+        let is_change_set = matches!(command.unguarded(), Command::Configuration(change) if change.is_change_set());
         let max_bytes = if is_change_set { MAX_CHANGE_SET_BYTES } else { MAX_BYTES };
         if bytes.len() > max_bytes {
             return Err(Error::Input(format!("one change can't have more than {max_bytes} bytes")));
@@ -235,38 +290,11 @@ impl EncodedCommand {
             }
             None => return Err(Error::Storage("the Raft log has an empty command".into())),
         };
-        let switch = |switch| Command::Switch(SwitchChange { switch, debug: false });
         let (form, author) = match form {
             LoggedCommand::Signed(author, form) => (*form, Some(author)),
             form => (form, None),
         };
-        let command = match form {
-            LoggedCommand::Signed(..) => return Err(Error::Storage("a command has two authors".into())),
-            LoggedCommand::Register(key, instance) => Command::Register(key, instance),
-            LoggedCommand::Deregister(key) => Command::Deregister(key),
-            LoggedCommand::Replace(key, instance, described) => Command::Replace(key, instance, described),
-            LoggedCommand::Patch(address, patch) => Command::Patch(address, patch),
-            LoggedCommand::Amend(address, patch) => Command::Amend(address, patch),
-            LoggedCommand::ChangeMetadata(service, scope, change) => Command::ChangeMetadata(service, scope, change),
-            LoggedCommand::CreateService(key, settings) => Command::CreateService(key, settings),
-            LoggedCommand::UpdateService(key, settings) => Command::UpdateService(key, settings),
-            LoggedCommand::DeleteService(key) => Command::DeleteService(key),
-            LoggedCommand::DeleteServiceAsOf(key, asked) => Command::DeleteServiceAsOf(key, asked),
-            LoggedCommand::CleanService(key) => Command::CleanService(key),
-            LoggedCommand::UpdateCluster(key, settings) => Command::UpdateCluster(key, settings),
-            LoggedCommand::Switch(one) => switch(one),
-            LoggedCommand::AllSwitches(json) => {
-                let all = serde_json::from_str(&json);
-                switch(Switch::All(Box::new(
-                    all.map_err(|fault| Error::Storage(format!("can't decode the switches: {fault}")))?,
-                )))
-            }
-            LoggedCommand::Configuration(change) => Command::Configuration(change),
-            LoggedCommand::Maintenance(change) => Command::Maintenance(change),
-            LoggedCommand::Label(change) => Command::Label(change),
-            LoggedCommand::Account(change) => Command::Account(change),
-        };
-        Ok((command, author))
+        Ok((form.into_command()?, author))
     }
 }
 
@@ -287,6 +315,8 @@ pub(super) enum CommandOutcome {
     Applied(u64),
     /// See [`Outcome::Outdated`].
     Outdated(Vec<Key>),
+    /// See [`Outcome::Unmet`].
+    Unmet(Vec<Expect>),
 }
 
 /// The type of an error. The variants correspond to those of [`Error`].
@@ -305,6 +335,7 @@ impl From<Result<Outcome>> for CommandOutcome {
             Ok(Outcome::Taken(keys)) => CommandOutcome::Taken(keys),
             Ok(Outcome::Applied(number)) => CommandOutcome::Applied(number),
             Ok(Outcome::Outdated(keys)) => CommandOutcome::Outdated(keys),
+            Ok(Outcome::Unmet(expects)) => CommandOutcome::Unmet(expects),
             Ok(Outcome::Updated(keys)) => CommandOutcome::Updated(keys),
             Ok(Outcome::Done | Outcome::Merged(_)) => CommandOutcome::Done,
             Err(Error::Input(text)) => CommandOutcome::Failed(Class::Input, text),
@@ -322,6 +353,7 @@ impl From<CommandOutcome> for Result<Outcome> {
             CommandOutcome::Taken(keys) => Ok(Outcome::Taken(keys)),
             CommandOutcome::Applied(number) => Ok(Outcome::Applied(number)),
             CommandOutcome::Outdated(keys) => Ok(Outcome::Outdated(keys)),
+            CommandOutcome::Unmet(expects) => Ok(Outcome::Unmet(expects)),
             CommandOutcome::Updated(keys) => Ok(Outcome::Updated(keys)),
             CommandOutcome::Failed(Class::Input, text) => Err(Error::Input(text)),
             CommandOutcome::Failed(Class::Denied, text) => Err(Error::Denied(text)),

@@ -113,7 +113,7 @@ impl Inner {
         let is_led = self.is_led(&metrics).await;
         GroupStatus {
             id: self.base.id,
-            address: Some(self.base.network.own.to_string()),
+            address: self.base.network.own.to_string(),
             lineage,
             last,
             voters: metrics.membership_config.voter_ids().collect(),

@@ -86,6 +86,8 @@ pub(super) struct State {
     entries: BTreeMap<u64, CachedEntry>,
     pub(super) vote: Option<Vote<Id>>,
     purged: Option<Position>,
+    /// The highest format level of the commands that this log has had since it was opened.
+    level: Level,
 }
 
 /// What a new Raft log contains at the beginning.
@@ -138,8 +140,10 @@ impl State {
     /// # Errors
     /// [`Error::Setup`] if it was written by an incompatible version.
     pub(super) fn read(content: &Content) -> Result<Self> {
+        let mut level = format::BASE;
         let parse = |(index, bytes): (&u64, &Shared)| {
             let entry = serde_json::from_slice(bytes).map_err(|fault| unreadable("an entry", &fault))?;
+            level = commands_in([&entry]).map(EncodedCommand::level).fold(level, Level::max);
             Ok((*index, CachedEntry::new(&entry, bytes.clone())))
         };
         Ok(Self {
@@ -147,6 +151,7 @@ impl State {
             entries: content.entries.iter().map(parse).collect::<Result<_>>()?,
             vote: record(content, VOTE)?,
             purged: record(content, PURGED)?,
+            level,
         })
     }
 
@@ -172,6 +177,11 @@ impl Log {
         {
             vote.committed = false;
         }
+    }
+
+    /// Returns a format level that all members know, because a leader has used it.
+    pub(super) fn level(&self) -> Level {
+        self.state.read().level
     }
 
     async fn write(&self, level: Level, update: RaftLogUpdate) -> Result<(), Fault> {
@@ -223,7 +233,7 @@ impl Log {
         let entries = to_cached(entry.as_slice())?;
         let put = for_raft_log(&entries);
         self.write(format::BASE, RaftLogUpdate { remove: Some((0, u64::MAX)), put, records }).await?;
-        *self.state.write() = State { lineage, entries, vote: None, purged };
+        *self.state.write() = State { lineage, entries, purged, ..State::default() };
         Ok(())
     }
 
@@ -315,7 +325,10 @@ impl RaftLogStorage<Config> for Log {
         let put = for_raft_log(&cached);
         let level = commands_in(&entries).map(EncodedCommand::level).max().unwrap_or_default();
         self.write(level, RaftLogUpdate { put, ..RaftLogUpdate::default() }).await?;
-        self.state.write().entries.extend(cached);
+        let mut state = self.state.write();
+        state.entries.extend(cached);
+        state.level = state.level.max(level);
+        drop(state);
         callback.log_io_completed(Ok(()));
         Ok(())
     }

@@ -231,6 +231,6 @@ impl Inner {
         let network = self.running.read().await.network.clone();
         let limit = Duration::from_millis(self.options.election_ms.0 / 2);
         let answer = network.ask(&node.addr, Some(id), super::Request::GroupStatus, limit).await;
-        matches!(answer, Ok(super::Response::GroupStatus(status)) if status.address.as_deref() != Some(from))
+        matches!(answer, Ok(super::Response::GroupStatus(status)) if status.address != from)
     }
 }

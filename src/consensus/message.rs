@@ -91,9 +91,8 @@ pub(super) enum Response {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct GroupStatus {
     pub(super) id: Id,
-    /// The address that the node has chosen at its start. Releases before 0.7.0 send none.
-    #[serde(default)]
-    pub(super) address: Option<String>,
+    /// The address that the node has chosen at its start.
+    pub(super) address: String,
     /// Identifies the Raft group that the node belongs to.
     pub(super) lineage: Lineage,
     /// Position of the last entry in the node's Raft log. `None` means that the node has no data of a group yet.
@@ -107,35 +106,28 @@ pub(super) struct GroupStatus {
     /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members, and its own.
     pub(super) members: Vec<String>,
     /// Whether its list doesn't really name it.
-    #[serde(default)]
     pub(super) omits_itself: bool,
     /// Whether its list is empty at present, so that `members` are from an earlier one or from its log.
-    #[serde(default)]
     pub(super) has_empty_list: bool,
-    /// The addresses of all nacre nodes that it takes for members, also unlisted ones. Releases before 0.6.0 send none.
-    #[serde(default)]
+    /// The addresses of all nacre nodes that it takes for members, also unlisted ones.
     pub(super) peers: Vec<String>,
     /// Whether it still waits for its first copy of the ephemeral instances.
-    #[serde(default)]
     pub(super) lacks_instances: bool,
     /// Whether the sender of this status is about to stop, see [`step_aside`](super::Consensus::step_aside).
     #[serde(rename = "leaves")]
     pub(super) is_leaving: bool,
     /// Whether the node is a working leader or hears one. It then supports no election.
-    #[serde(default)]
     pub(super) is_led: bool,
     /// Whether the node's disk is full or hangs.
-    #[serde(default)]
     pub(super) cannot_store: bool,
     /// Whether the node has not caught up since its start, so that its disk may be an older copy.
-    #[serde(default)]
     pub(super) may_be_outdated: bool,
 }
 
 impl GroupStatus {
     /// Returns the addresses that the node's list asks for, unless that is empty.
     pub(super) fn ballot(&self) -> Option<BTreeSet<String>> {
-        let is_named = |member: &&String| !self.omits_itself || self.address.as_ref() != Some(member);
+        let is_named = |member: &&String| !self.omits_itself || self.address != **member;
         let named: BTreeSet<String> = self.members.iter().filter(is_named).cloned().collect();
         if self.has_empty_list || named.is_empty() { None } else { Some(named) }
     }

@@ -6,8 +6,8 @@
 //! is certainly not in the log. Otherwise the command could take effect twice, and the client would get an error such
 //! as "service already exists". When there has been no leader for a long time, commands are refused immediately.
 //!
-//! The leader checks the guard of a command just before it appends the command without it. So the Raft log keeps its
-//! format level. While a member lacks that level, only the proposer checks the guard.
+//! The guard of a command goes into the log with it. While a member lacks the format level for that, the command takes
+//! the way through `fallback`.
 
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,18 +17,18 @@ use openraft::error::{ClientWriteError, RaftError};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::entry::{CommandList, CommandOutcome, EncodedCommand, MAX_BYTES, MAX_CHANGE_SET_BYTES};
+use super::entry::{CommandList, EncodedCommand, MAX_BYTES, MAX_CHANGE_SET_BYTES};
 use super::message::{Request, Response};
 use super::outcomes::Fate;
 use super::state_machine::apply_by;
 use super::types::Metrics;
-use super::{Consensus, GROUP, scope};
+use super::{Consensus, GROUP, fallback, scope};
 use crate::cluster::message::Failure;
 use crate::commit::{self, Author};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Outcome};
-use crate::model::configuration::{ConfigurationChange, Key};
-use crate::model::format;
+use crate::model::format::Level;
+use crate::model::guard::Expect;
 
 /// If a command couldn't be sent to the leader, it is sent again after this pause.
 const LOOK: Duration = Duration::from_millis(50);
@@ -53,6 +53,10 @@ pub(crate) struct Proposals {
     pub leaderless: AtomicU64,
     /// Number of commands that may or may not take effect, for example because the leader failed before it answered.
     pub undecided: AtomicU64,
+}
+
+fn one_more(counter: &AtomicU64) {
+    counter.fetch_add(1, Ordering::Relaxed);
 }
 
 fn no_leader() -> Error {
@@ -107,46 +111,69 @@ impl Consensus {
 
     async fn propose(&self, command: Command, author: &Author) -> Result<Outcome> {
         let inner = &self.inner;
-        let one_more = |counter: &AtomicU64| counter.fetch_add(1, Ordering::Relaxed);
         let Ok(_waiting) = inner.waiting.try_acquire() else {
             one_more(&inner.proposals.busy);
             return Err(busy());
         };
-        let must_delete = matches!(command, Command::DeleteEmptyService(_));
+        let must_delete = matches!(command.unguarded(), Command::DeleteEmptyService(_));
         if must_delete {
             tokio::time::sleep(SETTLE).await;
         }
         let deadline = Instant::now() + Duration::from_millis(inner.options.write_timeout_ms);
-        if let Err(refusal) = commit::check(&inner.base.registry, &command) {
-            // The command may only seem invalid because this node has outdated data.
-            if !self.catch_up(CATCH_UP).await {
-                return Err(Error::Unavailable(format!(
-                    "this node can't catch up with the cluster; by its own data, the answer would be: {}",
-                    refusal.message()
-                )));
+        let turn = if fallback::is_merge(&command) { Some(inner.merging.read().await) } else { None };
+        let outcome = self.check_and_send(&command, &command, author, deadline).await;
+        drop(turn);
+        // The leader may know of a member that lacks the level, although this node doesn't.
+        let outcome = match outcome {
+            Err(error) if Refusal::of(&error) == Some(Refusal::Level) => {
+                Box::pin(self.propose_at_level_6(command, author, deadline)).await?
             }
-            commit::check(&inner.base.registry, &command)?;
-        }
-        let command = match command {
-            Command::Configuration(ConfigurationChange::Guarded(_, change))
-                if inner.members.require_level(format::GUARDS).is_err() =>
-            {
-                Command::Configuration(*change)
-            }
-            command => command,
+            outcome => outcome?,
         };
-        let command = EncodedCommand::by(&command, author.as_ref())?;
+        if must_delete && outcome == Outcome::Exists { Err(Refusal::ServiceInUse.about("")) } else { Ok(outcome) }
+    }
+
+    /// Has the `logged` form of `command` appended to the Raft log, unless this node can tell that it would fail.
+    pub(super) async fn check_and_send(
+        &self,
+        command: &Command,
+        logged: &Command,
+        author: &Author,
+        deadline: Instant,
+    ) -> Result<Outcome> {
+        let unmet = self.check(command).await?;
+        if !unmet.is_empty() {
+            return Ok(Outcome::Unmet(unmet));
+        }
+        self.send(EncodedCommand::by(logged, author.as_ref())?, deadline).await
+    }
+
+    /// Like [`commit::check`], but only current data refuse a command. This node may have outdated ones.
+    async fn check(&self, command: &Command) -> Result<Vec<Expect>> {
+        let refusal = match commit::check(&self.inner.base.registry, command) {
+            Ok(unmet) if unmet.is_empty() => return Ok(unmet),
+            Ok(_) => Error::Refused("the data are not as the change expects them".into()),
+            Err(refusal) => refusal,
+        };
+        if !self.catch_up(CATCH_UP).await {
+            return Err(Error::Unavailable(format!(
+                "this node can't catch up with the cluster; by its own data, the answer would be: {}",
+                refusal.message()
+            )));
+        }
+        commit::check(&self.inner.base.registry, command)
+    }
+
+    async fn send(&self, command: EncodedCommand, deadline: Instant) -> Result<Outcome> {
+        let inner = &self.inner;
         // The leader checks this too, unless it is one of the members that are behind.
-        inner.members.require_level(command.level())?;
+        inner.require_level(command.level()).await?;
         let deadline = deadline + extra_time(command.0.len());
         loop {
             match self.ask_leader(Request::Propose(command.clone()), deadline).await {
                 Response::Agreed(outcome, index) => {
                     one_more(&inner.proposals.agreed);
                     self.show(index, deadline).await?;
-                    if must_delete && outcome == CommandOutcome::Exists {
-                        return Err(Refusal::ServiceInUse.about(""));
-                    }
                     return outcome.into();
                 }
                 Response::Busy => {
@@ -207,43 +234,27 @@ impl Consensus {
             return read
                 .map_or(Response::NotLeader, |(read, _)| Response::ReadIndex(read.map(|position| position.index)));
         };
+        if let Err(error) = self.accept(&command).await {
+            tracing::warn!(%error, "a command is not appended to the Raft log");
+            // Nobody has to wait for the entry 0.
+            return Response::Agreed(Err(error).into(), 0);
+        }
         let (done, answer) = oneshot::channel();
-        let writing = match self.accept(command, done) {
-            Ok(writing) => writing,
-            Err(error) => {
-                tracing::warn!(%error, "a command is not appended to the Raft log");
-                // Nobody has to wait for the entry 0.
-                return Response::Agreed(Err(error).into(), 0);
-            }
-        };
-        if inner.writer.try_send(writing).is_err() {
+        if inner.writer.try_send(Writing { command, done }).is_err() {
             return Response::Busy;
         }
         answer.await.unwrap_or_else(|_| Response::Undecided("the node is stopping".to_owned()))
     }
 
-    /// Takes the guard off `command`. Fails unless every member can read the rest. A member can't skip an entry, so it
-    /// would stop there for good.
-    fn accept(&self, command: EncodedCommand, done: oneshot::Sender<Response>) -> Result<Writing> {
-        let writing = match command.with_author() {
-            Ok((Command::Configuration(ConfigurationChange::Guarded(seen, change)), author)) => {
-                let guards = change.keys().into_iter().map(|key| (key.clone(), seen)).collect();
-                Writing {
-                    command: EncodedCommand::by(&Command::Configuration(*change), author.as_ref())?,
-                    guards,
-                    done,
-                }
-            }
-            Ok(_) if command.0.len() <= MAX_CHANGE_SET_BYTES => Writing { command, guards: Vec::new(), done },
-            _ => {
-                let (leader, level) = (&self.inner.base.network.own, command.level());
-                return Err(Error::Refused(format!(
-                    "the leader {leader} can't decode this command of format level {level}"
-                )));
-            }
-        };
-        self.inner.members.require_level(writing.command.level())?;
-        Ok(writing)
+    /// Fails unless every member can read `command`. A member can't skip an entry, so it would stop there for good.
+    async fn accept(&self, command: &EncodedCommand) -> Result<()> {
+        if command.0.len() > MAX_CHANGE_SET_BYTES || command.command().is_err() {
+            let (leader, level) = (&self.inner.base.network.own, command.level());
+            return Err(Error::Refused(format!(
+                "the leader {leader} can't decode this command of format level {level}"
+            )));
+        }
+        self.inner.require_level(command.level()).await
     }
 
     /// Waits until this node shows an agreed change, so that its client finds it here. A node that can't store never will.
@@ -299,8 +310,6 @@ impl Consensus {
 /// A command that waits until the leader appends it to the Raft log.
 pub(super) struct Writing {
     command: EncodedCommand,
-    /// The command is only appended if these keys have these versions after all earlier entries.
-    guards: Vec<(Key, u64)>,
     done: oneshot::Sender<Response>,
 }
 
@@ -320,17 +329,12 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         while inner.base.raft_log.budget().is_overrun() {
             tokio::time::sleep(LOOK).await;
         }
-        if let Some(refusal) = check_guards(&inner, &first.guards).await {
-            let _ = first.done.send(refusal);
-            continue;
-        }
         let (mut bytes, mut together) = (first.command.0.len(), vec![first]);
         while together.len() < TOGETHER
             && let Ok(next) = writings.try_recv()
         {
             bytes += next.command.0.len();
-            // A guard has to see the effects of all commands before it, so its command begins an entry.
-            if bytes > MAX_BYTES || !next.guards.is_empty() {
+            if bytes > MAX_BYTES {
                 deferred = Some(next);
                 break;
             }
@@ -338,25 +342,6 @@ pub(super) async fn write(inner: Weak<super::Inner>, mut writings: mpsc::Receive
         }
         write_together(&inner, together).await;
     }
-}
-
-/// Returns the answer for a command that must not be appended now because of its `guards`.
-async fn check_guards(inner: &super::Inner, guards: &[(Key, u64)]) -> Option<Response> {
-    if guards.is_empty() {
-        return None;
-    }
-    let (raft, last) = {
-        let running = inner.running.read().await;
-        (running.raft.clone(), running.log.last().map(|position| position.index))
-    };
-    // A new leader may have entries that it has not applied yet.
-    let limit = Duration::from_millis(inner.options.write_timeout_ms);
-    if raft.wait(Some(limit)).applied_index_at_least(last, "a guard").await.is_err() {
-        return Some(Response::NotLeader);
-    }
-    let table = inner.base.registry.configurations();
-    let error = guards.iter().find_map(|(key, seen)| table.require_version(key, *seen).err())?;
-    Some(Response::Agreed(Err(error).into(), last.unwrap_or_default()))
 }
 
 async fn write_together(inner: &super::Inner, together: Vec<Writing>) {
@@ -414,6 +399,15 @@ fn busy() -> Error {
 }
 
 impl super::Inner {
+    /// Fails unless all members know a format level. One that the log has is known, even if a member that is down has never
+    /// reported it to this node.
+    async fn require_level(&self, level: Level) -> Result<()> {
+        match self.members.require_level(level) {
+            Err(_) if self.running.read().await.log.level() >= level => Ok(()),
+            result => result,
+        }
+    }
+
     /// Returns whether this node is the leader and may accept commands. That requires that a majority of the members
     /// still answers. It must also be certain that no operator has replaced the Raft group with a new one.
     pub(super) fn leads(&self, metrics: &Metrics) -> bool {

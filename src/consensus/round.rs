@@ -31,8 +31,6 @@ enum Meaning {
     Stranger,
     /// The spelling is another voter's address, so DNS is probably outdated.
     Misled,
-    /// The answer proves nothing, so what was known stays.
-    Unclear,
 }
 
 impl Consensus {
@@ -93,7 +91,6 @@ impl Inner {
                 Meaning::Misled => {
                     found.insert(spelling.clone(), None);
                 }
-                Meaning::Unclear => {}
             }
         }
         round.others.remove(&*network.own);
@@ -125,20 +122,9 @@ fn meaning(
         return Meaning::Stranger;
     }
     let id_at = |address: &str| {
-        if own.address.as_deref() == Some(address) { Some(own.id) } else { Some(answers.get(address)?.id) }
+        if own.address == address { Some(own.id) } else { Some(answers.get(address)?.id) }
     };
-    let stored = group.get_node(&status.id).map(|node| node.addr.as_str());
-    let address = match (&status.address, stored) {
-        (Some(address), _) => address,
-        // 0.6.0 doesn't say its address. It may answer at two, or run on a copy of the folder, which no leader calls.
-        (None, Some(stored)) if stored != spelling && id_at(stored) == Some(status.id) => {
-            if !status.is_led {
-                return Meaning::Unclear;
-            }
-            stored
-        }
-        (None, _) => spelling,
-    };
+    let address = status.address.as_str();
     if address == spelling {
         Meaning::Node(address.to_owned())
     } else if group.nodes().any(|(id, node)| node.addr == spelling && *id != status.id) {
@@ -158,34 +144,31 @@ mod tests {
     use crate::consensus::group::Lineage;
     use crate::consensus::types::{Id, Position};
 
-    fn status(id: Id, address: Option<&str>, lineage: &[u64]) -> GroupStatus {
+    fn status(id: Id, address: &str, lineage: &[u64]) -> GroupStatus {
         let last = Some(Position::new(CommittedLeaderId::new(1, 1), 1));
-        let address = address.map(str::to_owned);
-        GroupStatus { id, address, lineage: Lineage(lineage.to_vec()), last, is_led: true, ..GroupStatus::default() }
+        let address = address.to_owned();
+        GroupStatus { id, address, lineage: Lineage(lineage.to_vec()), last, ..GroupStatus::default() }
     }
 
     #[test]
     fn a_spelling_stands_for_the_node_of_this_cluster_that_answers_there() {
         let nodes: BTreeMap<Id, BasicNode> = (1..=3).map(|id| (id, BasicNode::new(format!("ip{id}")))).collect();
         let group = Group::new(vec![nodes.keys().copied().collect()], nodes);
-        let own = status(1, Some("ip1"), &[7]);
-        let answers = BTreeMap::from([("ip2".to_owned(), status(2, Some("ip2"), &[7]))]);
+        let own = status(1, "ip1", &[7]);
+        let answers = BTreeMap::from([("ip2".to_owned(), status(2, "ip2", &[7]))]);
         let node = |address: &str| Meaning::Node(address.to_owned());
         for (story, spelling, answer, expected) in [
-            ("a name of a peer", "name2", status(2, Some("ip2"), &[7]), node("ip2")),
-            ("a name of this node", "name1", status(1, Some("ip1"), &[7]), node("ip1")),
-            ("a peer has taken its name", "ip3", status(3, Some("name3"), &[7]), node("name3")),
-            ("a peer has gone on alone", "name3", status(3, Some("ip3"), &[7, 8]), node("ip3")),
-            ("a peer has moved to another's address", "ip3", status(2, Some("ip3"), &[7]), node("ip3")),
-            ("a copy", "ip4", status(2, Some("ip4"), &[7]), node("ip4")),
-            ("old DNS", "ip3", status(2, Some("ip2"), &[7]), Meaning::Misled),
-            ("another cluster", "name3", status(3, Some("ip3"), &[9]), Meaning::Stranger),
-            ("no cluster", "name4", status(4, Some("ip4"), &[]), Meaning::Stranger),
-            ("it claims a peer's address", "ip4", status(4, Some("ip2"), &[7]), Meaning::Stranger),
-            ("it claims this node's address", "ip4", status(4, Some("ip1"), &[7]), Meaning::Stranger),
-            ("a name of a peer with 0.6.0", "name2", status(2, None, &[7]), node("ip2")),
-            ("a peer with 0.6.0 has moved", "ip4", status(3, None, &[7]), node("ip4")),
-            ("a copy with 0.6.0", "ip4", GroupStatus { is_led: false, ..status(2, None, &[7]) }, Meaning::Unclear),
+            ("a name of a peer", "name2", status(2, "ip2", &[7]), node("ip2")),
+            ("a name of this node", "name1", status(1, "ip1", &[7]), node("ip1")),
+            ("a peer has taken its name", "ip3", status(3, "name3", &[7]), node("name3")),
+            ("a peer has gone on alone", "name3", status(3, "ip3", &[7, 8]), node("ip3")),
+            ("a peer has moved to another's address", "ip3", status(2, "ip3", &[7]), node("ip3")),
+            ("a copy", "ip4", status(2, "ip4", &[7]), node("ip4")),
+            ("old DNS", "ip3", status(2, "ip2", &[7]), Meaning::Misled),
+            ("another cluster", "name3", status(3, "ip3", &[9]), Meaning::Stranger),
+            ("no cluster", "name4", status(4, "ip4", &[]), Meaning::Stranger),
+            ("it claims a peer's address", "ip4", status(4, "ip2", &[7]), Meaning::Stranger),
+            ("it claims this node's address", "ip4", status(4, "ip1", &[7]), Meaning::Stranger),
         ] {
             assert_eq!(meaning(spelling, &answer, &own, &answers, &group), expected, "{story}");
         }

@@ -33,6 +33,7 @@ pub(super) fn is_agreed(registry: &Registry, command: &Command) -> bool {
         Command::CleanClusters(..) => false,
         Command::UpdateCluster(..) | Command::Label(_) | Command::Account(_) => true,
         Command::Configuration(_) | Command::Maintenance(_) => true,
+        Command::If(..) | Command::AmendService(..) | Command::AmendCluster(..) => true,
         Command::Switch(SwitchChange { debug, .. }) => !debug,
         // The health of instances is not replicated by Raft. The node that is responsible for a service sends it to the
         // others.

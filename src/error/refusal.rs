@@ -38,12 +38,16 @@ pub(crate) enum Refusal {
     LastInstance,
     /// Values, or the texts that use them, have changed since a command was checked.
     OutdatedValues,
+    /// Other data that a use case has read have changed since.
+    Overtaken,
+    /// Some members don't know the format level of a command.
+    Level,
 }
 
 /// A refusal, the class of its error, and the texts before and after the subject.
 type Form = (Refusal, fn(String) -> Error, &'static str, &'static str);
 
-const FORMS: [Form; 19] = [
+const FORMS: [Form; 21] = [
     (Refusal::Weight, Error::Refused, "instance format invalid: The weights range from ", ""),
     (Refusal::Metadata, Error::Refused, "metadata format incorrect:", ""),
     (Refusal::UnknownInstance, Error::Input, "instance not found", ""),
@@ -63,6 +67,8 @@ const FORMS: [Form; 19] = [
     (Refusal::NoMaintenance, Error::Input, "no maintenance can begin: ", ""),
     (Refusal::LastInstance, Error::Input, "nothing was changed, because this is the last usable instance of ", ""),
     (Refusal::OutdatedValues, Error::Input, "nothing was changed, because others keep changing values; try again", ""),
+    (Refusal::Overtaken, Error::Unavailable, "others keep changing ", "; try again later"),
+    (Refusal::Level, Error::Refused, "this change needs format level ", ""),
 ];
 
 impl Refusal {

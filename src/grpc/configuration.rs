@@ -155,14 +155,17 @@ impl Grpc {
         let kind = Kind::named(request.addition("type").unwrap_or_default());
         let publication = Publication { key, text, kind, details: request.details()? }.by_application();
         let condition = publish::condition_of(Some(&request.cas_md5));
-        publish::publish(&self.app, &call.publisher(), vec![publication], condition).await?;
+        publish::publish(&self.app, &call.publisher(), publication, condition).await?;
         Ok(call.answer(done(call.id)))
     }
 
     async fn remove_text(&self, call: Call<'_>) -> Result<Message> {
+        let condition = publish::condition_of(Some(&call.request.cas_md5));
         match call.request.tag() {
-            Some(tag) => variants::end(&self.app, &call.publisher(), call.key()?, &name_for_tag(tag)).await?,
-            None => publish::remove(&self.app, &call.publisher(), [call.key()?].into()).await?,
+            Some(tag) => {
+                variants::end(&self.app, &call.publisher(), call.key()?, &name_for_tag(tag), condition).await?
+            }
+            None => publish::remove(&self.app, &call.publisher(), [call.key()?].into(), condition).await?,
         }
         Ok(call.answer(done(call.id)))
     }

@@ -102,7 +102,7 @@ pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
 }
 
 /// Reads `casMd5`. Nacos only has the header, but a condition must never be dropped.
-fn condition(call: &Call<'_>) -> Result<Condition> {
+pub(super) fn condition(call: &Call<'_>) -> Result<Condition> {
     match (header(call, CAS_MD5), call.params.given("casMd5")) {
         (Some(one), Some(other)) if one != other => {
             Err(Error::Input("the header and the parameter casMd5 differ".into()))
@@ -247,7 +247,7 @@ pub(super) fn publish_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<S
     let publication = if is_from_library(call) { publication.by_application() } else { publication };
     let condition = condition(call)?;
     wait(call, |app, by| async move {
-        publish::publish(&app, &by, vec![publication], condition).await.map(|_| Step::Answer(answer))
+        publish::publish(&app, &by, publication, condition).await.map(|()| Step::Answer(answer))
     })
 }
 
@@ -260,8 +260,11 @@ pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
     if !has(call, "beta", "true") {
         return remove_then(call, key, Reply::json("true"));
     }
+    let condition = condition(call)?;
     wait(call, |app, by| async move {
-        configurations::variants::end(&app, &by, key, BETA).await.and_then(|()| about_beta(BETA_STOPPED, &true))
+        configurations::variants::end(&app, &by, key, BETA, condition)
+            .await
+            .and_then(|()| about_beta(BETA_STOPPED, &true))
     })
 }
 
@@ -269,12 +272,13 @@ pub(super) fn remove(call: &Call<'_>) -> Result<Step> {
 pub(super) fn remove_then(call: &Call<'_>, key: Key, answer: Reply) -> Result<Step> {
     let variant = tag(call).map(name_for_tag).or_else(|| call.params.given(detail::VARIANT).map(str::to_owned));
     let literal = tag(call).filter(|tag| tag_in(tag).is_some()).map(str::to_owned);
+    let condition = condition(call)?;
     wait(call, |app, by| async move {
         // Since Nacos 2.5, `tag` is the whole name of the variant here.
         let exists = |name: &String| configurations::variants::names(&app, &key).contains(name);
         match literal.filter(|_| !variant.as_ref().is_some_and(exists)).or(variant) {
-            Some(name) => configurations::variants::end(&app, &by, key, &name).await?,
-            None => publish::remove(&app, &by, [key].into()).await?,
+            Some(name) => configurations::variants::end(&app, &by, key, &name, condition).await?,
+            None => publish::remove(&app, &by, [key].into(), condition).await?,
         }
         Ok(Step::Answer(answer))
     })

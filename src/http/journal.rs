@@ -13,12 +13,10 @@ use crate::api::incidents;
 use crate::api::journal::{self, Filter, MAX_PAGE};
 use crate::error::{Error, Result};
 use crate::model::GROUP_SEPARATOR;
-use crate::model::journal::{Entry, Kind};
+use crate::model::journal::Kind;
 use crate::wire::json;
 
 const DEFAULT_PAGE: usize = 100;
-/// The `User-Agent` of `nacre journal`. In the releases 0.2 and 0.3, that command asks for all kinds with an empty `kind`.
-const AGENT_OF_COMMAND: &str = "Nacos-Java-Client:v1.4.2";
 
 fn number<T: FromStr>(params: &Params<'_>, name: &str, meaning: &str) -> Result<Option<T>> {
     let parse = |text: &str| text.parse().map_err(|_| Error::Input(format!("{name} must be {meaning}")));
@@ -77,13 +75,9 @@ pub(crate) fn filter(params: &Params<'_>) -> Result<Filter> {
 /// Handles `GET /v1/journal`.
 pub(super) fn entries(call: &Call<'_>) -> Result<Step> {
     let (app, admitted, filter) = (call.app.clone(), call.admitted()?.clone(), filter(&call.params)?);
-    let may_be_of_0_2 = call.params.raw("kind") == Some("") && call.agent_text() == AGENT_OF_COMMAND;
     Ok(Step::Blocking(Box::new(move || {
         let earliest_ms = filter.from_ms.or(filter.to_ms);
-        let mut page = journal::entries(&app, &admitted, filter)?;
-        if may_be_of_0_2 {
-            page.entries = page.entries.into_iter().map(Entry::in_words_of_0_2).collect();
-        }
+        let page = journal::entries(&app, &admitted, filter)?;
         let message = earliest_ms.filter(|ms| *ms < page.kept_from_ms).map(|_| {
             format!("the time is before the retention: the journal is only complete from {}", page.kept_from_ms)
         });

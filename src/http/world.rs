@@ -89,8 +89,7 @@ fn cluster(
 
 /// Returns a journal whose thread ends at once, so every read of it fails.
 fn journal(registry: &Arc<Registry>, commit: &Commit) -> Journal {
-    let options =
-        journal::Options { dir: None, retention_ms: 0, max_bytes: 0, max_version: 0, max_delay: <_>::default() };
+    let options = journal::Options { dir: None, retention_ms: 0, max_bytes: 0, max_delay: <_>::default() };
     let parts = (registry.clone(), commit.budget().clone(), Arc::default());
     Journal::start(options, parts, &<_>::default(), std::sync::mpsc::channel().1, commit.last_ending).unwrap()
 }

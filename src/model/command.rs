@@ -3,10 +3,12 @@
 
 mod cause;
 mod label;
+mod named;
 mod switch;
 
 pub use cause::Cause;
 pub(crate) use label::{LabelChange, LabelText};
+pub(crate) use named::{NamedClusterSettings, NamedSettings};
 pub(crate) use switch::{PushLanguage, Switch, SwitchChange};
 
 use std::collections::HashSet;
@@ -17,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::account::AccountChange;
 use super::configuration::{ConfigurationChange, Key};
 use super::fact::{Fact, Stamp, Version};
+use super::guard::Expect;
 use super::maintenance::MaintenanceChange;
 use super::subscription::{Subscription, SubscriptionKey};
 use super::{ClusterKey, ClusterSettings, Instance, InstanceKey, Metadata, Row, ServiceKey, ServiceSettings};
@@ -76,8 +79,7 @@ pub enum Command {
     CreateService(ServiceKey, ServiceSettings),
     /// Replaces the settings of an existing service.
     UpdateService(ServiceKey, ServiceSettings),
-    /// Removes a service with its clusters and instances. Instances of connected clients stay. Unless it comes from the
-    /// Raft log, it fails if the service has persistent instances.
+    /// Removes a service with its clusters and instances. Instances of connected clients stay.
     DeleteService(ServiceKey),
     /// Removes a service unless it has instances.
     CleanService(ServiceKey),
@@ -161,8 +163,14 @@ pub enum Command {
     /// Works like [`TurnHealthy`](Self::TurnHealthy), because the port has accepted a probe. Does nothing unless the
     /// instance is presumed dead for a silent or closed port: another service may have taken that port over meanwhile.
     Reopen(InstanceKey),
-    /// Begins or ends maintenances. If its guard fails, the outcome is [`Outcome::Outdated`] without any key.
+    /// Begins or ends maintenances.
     Maintenance(Box<MaintenanceChange>),
+    /// Carries out a change of agreed data if all expectations are met. Otherwise the outcome is [`Outcome::Unmet`].
+    If(Vec<Expect>, Box<Command>),
+    /// Changes the named settings of an existing service, and keeps the others.
+    AmendService(ServiceKey, NamedSettings),
+    /// Works like [`UpdateCluster`](Self::UpdateCluster), but keeps the settings and secrets that are not named.
+    AmendCluster(ClusterKey, NamedClusterSettings),
 }
 
 /// What becomes of the keys of the metadata that a patch doesn't name. Instances of gRPC clients always keep them.
@@ -207,6 +215,11 @@ impl Command {
 }
 
 impl Command {
+    /// Returns the command without its guard.
+    pub(crate) fn unguarded(&self) -> &Self {
+        if let Command::If(_, command) = self { command } else { self }
+    }
+
     /// Returns the keys of the instances that a client's request may change. There are two keys if the request doesn't
     /// say whether the instance is ephemeral or persistent. The list is empty if the command isn't about a single
     /// instance.
@@ -339,6 +352,9 @@ pub enum Outcome {
     Taken(Vec<Key>),
     /// The change has become the change set with this number.
     Applied(u64),
-    /// Nothing has changed, because these keys have another version than the command expects. There may be more.
+    /// Nothing has changed, because the guard of a change set or a maintenance of format level 6 has failed. These keys
+    /// of the change set have other versions, and there may be more.
     Outdated(Vec<Key>),
+    /// Nothing has changed, because these expectations are not met. They are the first ones, and there may be more.
+    Unmet(Vec<Expect>),
 }

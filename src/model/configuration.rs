@@ -171,6 +171,14 @@ pub struct Configuration {
     pub(crate) modified: Signature,
 }
 
+impl Configuration {
+    /// Returns a number that differs after each publication.
+    pub(crate) fn version(&self) -> u64 {
+        // The clocks of two members can give the same time.
+        self.modified.time_us ^ self.content.text.id.start()
+    }
+}
+
 /// What a change did to a configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -2,8 +2,8 @@
 //!
 //! One *format level* covers rows, entries of the Raft log and messages between nodes. From level 2 on, stored types
 //! only grow by new variants at the end, and each variant belongs to the level that introduced it. Data are marked
-//! with the lowest level that can read them. So a new release writes what the previous one reads until somebody uses a
-//! new feature.
+//! with the lowest level that can read them. A new meaning always gets a new variant, and never a corner of an old
+//! field.
 //!
 //! These rules always hold:
 //! - A node reads every level up to [`KNOWN`].
@@ -39,12 +39,12 @@ pub(crate) const VARIANTS: Level = TRIM;
 pub(crate) const MAINTENANCES: Level = 6;
 /// The level that has values, and texts that are filled with them.
 pub(crate) const VALUES: Level = MAINTENANCES;
-/// The level whose leader checks the guard of a change. No guard is stored.
-pub(crate) const GUARDS: Level = MAINTENANCES;
-/// The lowest level that a nacre member must know. Stored data may have any level.
-pub(crate) const FLOOR: Level = 5;
+/// The level whose Raft log has guards, and updates that carry only what they name. No row has it.
+pub(crate) const GUARDS: Level = 7;
+/// The lowest level that a nacre member must know, which is that of the previous release. Stored data may have any level.
+pub(crate) const FLOOR: Level = 6;
 /// The highest level that this program knows.
-pub(crate) const KNOWN: Level = MAINTENANCES;
+pub(crate) const KNOWN: Level = GUARDS;
 
 /// Whether data of this level can be decoded with the types of this program. Level 1 has a reader of its own.
 pub(crate) fn is_readable(level: Level) -> bool {

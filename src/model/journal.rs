@@ -118,7 +118,7 @@ impl Kind {
     /// The kinds whose subject is a service or belongs to one.
     pub(crate) const OF_SERVICES: [Self; 4] = [Self::Instance, Self::Service, Self::Outage, Self::Incident];
 
-    /// The kinds that release 0.2 doesn't know. It can read neither a file nor a page that has one.
+    /// The kinds that a journal's file only has from its version 2 on.
     pub(crate) const SINCE_0_3: [Self; 3] = [Self::Incident, Self::Miss, Self::Value];
 
     /// Whether the entries are about an incident of any form.
@@ -310,15 +310,6 @@ impl Entry {
             reference: None,
             hints: Hints::default(),
         }
-    }
-
-    /// Returns an entry that release 0.2 can read. One of a later kind becomes a note of the node with its whole line.
-    pub(crate) fn in_words_of_0_2(self) -> Self {
-        if !Kind::SINCE_0_3.contains(&self.subject.kind) {
-            return self;
-        }
-        let note = Self::new(self.time_ms, Subject::named(Kind::Node, ""), Action::Updated);
-        Self { id: self.id, detail: self.to_string(), ..note }
     }
 
     /// Returns the subject and those of the hints.

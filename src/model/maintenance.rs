@@ -19,7 +19,7 @@ pub(crate) const MAX_REASON_CHARS: usize = 200;
 
 /// A host with one of its ports, or with all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Endpoint {
+pub struct Endpoint {
     /// An IP address or a host name, in its [`canonical`] spelling.
     pub(crate) host: Arc<str>,
     pub(crate) port: Option<i32>,
@@ -88,8 +88,8 @@ pub(crate) struct Target {
     pub(crate) service: ServiceKey,
     /// The ports of the service's instances on the host.
     pub(crate) ports: Vec<i32>,
-    /// The guard: usable instances at other addresses. If there are any, and all are under maintenance by now, the
-    /// command changes nothing.
+    /// The guard of format level 6: usable instances at other addresses. If there are any, and all are under maintenance
+    /// by now, the outcome is `Outdated`.
     pub(crate) others: Vec<Endpoint>,
 }
 

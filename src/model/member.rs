@@ -9,7 +9,7 @@ pub(crate) const RELEASE: &str = "nacreVersion";
 /// The name under which a member reports the further addresses that its list has for it.
 pub(crate) const ALIASES: &str = "nacreAliases";
 /// Why an [outdated](Member::is_outdated) member is refused, and the step to take. It follows the member's name.
-pub(crate) const OUTDATED: &str = "runs nacre 0.1.0, whose format level is below 5; upgrade the cluster to 0.7.0 first, or \
+pub(crate) const OUTDATED: &str = "runs a nacre before 0.8.0; upgrade the cluster to 0.8.0 first, or \
     stop all members and upgrade them together";
 /// The port for Raft messages in Nacos is the HTTP port minus this number.
 const RAFT_PORT_OFFSET: i32 = 1_000;

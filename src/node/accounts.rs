@@ -17,8 +17,10 @@ use crate::api::accounts::outsiders::Servers;
 use crate::api::admit::callers;
 use crate::auth::{Area, Auth, Options, password};
 use crate::error::{Error, Result, with_remedy};
+use crate::model::account::PasswordHash;
 use crate::model::account::{ADMIN_ROLE, ADMIN_USER, AccountChange, DEFAULT_PASSWORD};
-use crate::model::command::Command;
+use crate::model::command::{Command, Outcome};
+use crate::model::guard::Expect;
 use crate::os::rights;
 use crate::settings::{Config, Secret};
 use crate::store::datadir::DataDir;
@@ -138,10 +140,14 @@ fn replacement(config: &Config) -> Option<&str> {
     (given != DEFAULT_PASSWORD).then_some(given)
 }
 
-/// Returns the [replacement] if the administrator still has the default password, as after a copy from Nacos.
-fn due_replacement<'c>(config: &'c Config, app: &App) -> Option<&'c str> {
+/// Returns the [replacement] if the administrator still has the default password, as after a copy from Nacos. The guard says
+/// that this is still so.
+fn due_replacement<'c>(config: &'c Config, app: &App) -> Option<(&'c str, Expect)> {
     let (given, user) = (replacement(config)?, app.registry.settings().user(ADMIN_USER)?);
-    password::fits(DEFAULT_PASSWORD, &user.password_hash).then_some(given)
+    if !password::fits(DEFAULT_PASSWORD, &user.password_hash) {
+        return None;
+    }
+    Some((given, Expect::Password(ADMIN_USER.into(), Some(PasswordHash(user.password_hash)))))
 }
 
 /// Creates the first administrator if there is none, replaces the default password of Nacos by the given one, and warns
@@ -176,11 +182,15 @@ pub(super) async fn ensure_admin(config: &Config, app: &App) -> Result<()> {
         }
     }
     new_password::apply(config, app).await;
-    if let Some(given) = due_replacement(config, app) {
+    if let Some((given, guard)) = due_replacement(config, app) {
         let change = AccountChange::SetPassword { user: ADMIN_USER.into(), hash: password::hash(given)? };
-        let changed = app.run(Command::Account(change)).await;
-        changed.map_err(|error| Error::Setup(format!("the password of {ADMIN_USER} can't be replaced: {error}")))?;
-        tracing::warn!("the user {ADMIN_USER} had the password nacos, and now has that of nacre.auth.admin.password");
+        let changed = app.run(Command::If(vec![guard], Box::new(Command::Account(change)))).await;
+        let failed = |error| Error::Setup(format!("the password of {ADMIN_USER} can't be replaced: {error}"));
+        if changed.map_err(failed)? == Outcome::Done {
+            tracing::warn!(
+                "the user {ADMIN_USER} had the password nacos, and now has that of nacre.auth.admin.password"
+            );
+        }
     }
     warn_about_weak_password(given, settings.user(ADMIN_USER).map(|user| user.password_hash));
     Ok(())

@@ -107,14 +107,13 @@ pub(super) fn start_journal(
     contents: Receiver<journal::Contents>,
 ) -> Result<Journal> {
     let (parts, restored) = ((registry.clone(), started.commit.budget().clone(), feed), &started.restored);
-    let JournalSettings { on_disk, retention_days, max_bytes, max_version, max_delay_ms, .. } = config.journal;
+    let JournalSettings { on_disk, retention_days, max_bytes, max_delay_ms, .. } = config.journal;
     let dir = data_dir(config).filter(|_| on_disk);
     Journal::start(
         journal::Options {
             dir,
             retention_ms: retention_days * 86_400_000,
             max_bytes,
-            max_version,
             max_delay: Duration::from_millis(max_delay_ms),
         },
         parts,

@@ -10,19 +10,19 @@ mod pruning;
 mod removed;
 mod texts;
 mod values;
+mod versions;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, RwLock};
 
 use super::Change;
-use crate::error::{Refusal, Result};
 use crate::model::configuration::variant::{BETA, Reader, Rule};
 use crate::model::configuration::{
-    ChangeSet, Condition, Configuration, Content, Draft, Key, Kind, NumberedPiece, Operation, Piece, Record, RecordKey,
-    Revision, Text, TextId, detail,
+    ChangeSet, Configuration, Content, Draft, Key, Kind, NumberedPiece, Operation, Piece, Record, RecordKey, Revision,
+    Text, TextId, detail,
 };
 use crate::model::{Metadata, Row};
 pub(crate) use filled::{Filled, Filler, Used, Visible};
@@ -57,8 +57,8 @@ struct Tables {
     is_used: bool,
     traces: removed::Traces,
     values: values::Values,
-    /// The keys whose current text or variant has references.
-    referring: BTreeSet<Key>,
+    /// The keys whose current text or variant has references. Each gets the names in them when a guard first needs these.
+    referring: BTreeMap<Key, OnceLock<versions::Names>>,
     filled_bytes: usize,
 }
 
@@ -99,17 +99,6 @@ fn weight(key: &Key, content: &Content) -> usize {
 }
 
 impl Configurations {
-    /// Fails if `condition` has the checksum of a text, and a draft would replace none. A new variant replaces the current
-    /// text for its readers.
-    pub(crate) fn require_expected(&self, drafts: &[Draft], condition: &Condition) -> Result<()> {
-        let Condition::Md5(md5) = condition else { return Ok(()) };
-        let replaces = |Draft { key, content }: &Draft| {
-            self.text(key, content.variant()).is_some()
-                || self.current(key).is_some_and(|one| one.content.text.md5.is(md5))
-        };
-        if !condition.expects_text() || drafts.iter().all(replaces) { Ok(()) } else { Err(Refusal::Conflict.about("")) }
-    }
-
     pub(crate) fn get(&self, key: &RecordKey) -> Option<Record> {
         let tables = self.0.read();
         match key {
@@ -386,7 +375,7 @@ impl Tables {
     ) -> Option<Key> {
         self.is_used = true;
         let concerns_values =
-            new.as_ref().is_some_and(|new| new.content.has_references()) || self.referring.contains(key);
+            self.referring.remove(key).is_some() || new.as_ref().is_some_and(|new| new.content.has_references());
         let changed = match variant {
             Some(name) => self.put_variant(key.clone(), name, new),
             None => self.put(key.clone(), new),

@@ -41,11 +41,10 @@ const FORMER_MS: u64 = 86_400_000;
 /// What has come of a request for the pulse of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PulseResult {
-    /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses),
-    /// unless it runs a release that needs reports about all instances.
-    Working(Option<Vec<u64>>),
+    /// The peer has answered, and can store changes. It lists its [shared addresses](Registry::shared_addresses).
+    Working(Vec<u64>),
     /// Like `Working`, but the peer doesn't reach this node, so the expiry of an instance might never arrive here.
-    OneWay(Option<Vec<u64>>),
+    OneWay(Vec<u64>),
     /// The peer has answered, but its disk fails or hangs.
     Broken,
     /// The peer only answers a third member.
@@ -57,13 +56,13 @@ pub enum PulseResult {
     /// The peer is no member any more.
     Left,
     /// Like `Working`, but the peer awaits some of its clients.
-    Awaiting(Option<Vec<u64>>),
+    Awaiting(Vec<u64>),
 }
 
 /// What the last pulse of a peer has said about the peer itself.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Kind {
-    /// There was no pulse, or one without shared addresses.
+    /// There was no pulse.
     #[default]
     NeedsReports,
     CountsPulses,
@@ -130,8 +129,7 @@ impl Registry {
         let kind = if kind == Kind::Left { Kind::default() } else { kind };
         let (kind, is_in_touch, shared) = match result {
             PulseResult::Working(shared) | PulseResult::OneWay(shared) | PulseResult::Awaiting(shared) => {
-                let kind = if shared.is_some() { Kind::CountsPulses } else { Kind::NeedsReports };
-                (kind, true, shared.unwrap_or_default())
+                (Kind::CountsPulses, true, shared)
             }
             PulseResult::Broken => (Kind::Broken, true, Vec::new()),
             PulseResult::Detour => (kind, true, Vec::new()),

@@ -25,7 +25,6 @@ use super::lists::{ListKey, Lists, ServiceView};
 use super::numbers::Numbers;
 use super::slot::Slot;
 use super::{DatedList, digest};
-use crate::error::{Error, Result};
 use crate::model::clock::Now;
 use crate::model::dns::Records;
 use crate::model::fact::Fact;
@@ -433,15 +432,6 @@ impl Service {
             instance = Arc::new(Instance { healthy: instance.healthy, enabled, ..Instance::default() });
         }
         Fact { key: slot.key(&self.key), instance, age_ms: now.age_ms(self.heard_ms(slot)) }
-    }
-
-    /// Fails if the service has persistent instances, which a deletion must not take along.
-    pub(crate) fn refuse_persistent(&self) -> Result<()> {
-        if !self.has_persistent() {
-            return Ok(());
-        }
-        let name = &self.key.name;
-        Err(Error::Input(format!("service {name} has persistent instances; deregister them first")))
     }
 
     /// Whether the service has an ephemeral instance.

@@ -110,6 +110,11 @@ impl Settings {
         all.into_iter().map(|(_, pair)| pair).collect()
     }
 
+    /// Whether at least one user has been granted this role.
+    pub(crate) fn is_granted(&self, role: &str) -> bool {
+        self.roles().iter().any(|(known, _)| **known == *role)
+    }
+
     /// All `(role, resource, action)` triples, in the order in which they were granted.
     pub(crate) fn permissions(&self) -> Vec<(Arc<str>, Arc<str>, Arc<str>)> {
         let mut all = self.collect(|key, setting| match (key, setting) {

@@ -36,7 +36,7 @@ pub(super) fn meant(name: &str) -> Option<&'static str> {
     let of_image = VARIABLES.iter().find(|variable| is_same(variable.name.trim_start_matches("NACOS_")));
     let has_words = |known: &&str| words.iter().all(|word| has_word(known, word));
     let similar: Vec<_> = names::all().filter(has_words).collect();
-    // A single word says too little if several settings have it, or if it is half of a term such as `max-version`.
+    // A single word says too little if several settings have it, or if it is half of a term such as `max-bytes`.
     let is_clear = words.len() > 1 || matches!(*similar, [only] if !only.contains('-'));
     let shortest = similar.into_iter().min_by_key(|known| known.len()).filter(|_| is_clear);
     listed.or(of_image.map(|variable| variable.key)).or(shortest)

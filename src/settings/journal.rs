@@ -11,7 +11,6 @@ settings! {
         pub(crate) on_disk: bool = key("nacre.journal.on-disk", "true"), boolean;
         pub(crate) retention_days: u64 = key("nacre.journal.retention-days", "30"), whole(1, 36_500);
         pub(crate) max_bytes: u64 = key("nacre.journal.max-bytes", "256MB"), size("1MB", "64GB");
-        pub(crate) max_version: i64 = key("nacre.journal.max-version", "2"), whole(1, 2);
         pub(crate) max_delay_ms: u64 = key("nacre.journal.max-delay-ms", "300000"), whole(0, 300_000);
         /// For how many ms a service has to be without a usable instance before that is an outage.
         pub(crate) outage_ms: u64 = key("nacre.journal.outage-ms", "30000"), whole(1_000, 3_600_000);

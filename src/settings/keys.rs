@@ -22,9 +22,10 @@ use super::tls::{MemberTlsProperties, TlsProperties};
 
 /// Properties that have no effect any more, each with the reason. They are accepted with a warning, so that
 /// an upgrade needs no change of the configuration.
-pub(super) const RETIRED: [(&str, &str); 3] = [
+pub(super) const RETIRED: [(&str, &str); 4] = [
     ("nacos.naming.data.warmup", "a node without data always waits for the other members"),
     ("nacos.naming.distro.loadDataRetryDelayMillis", "a node without data waits for the other members without a limit"),
+    ("nacre.journal.max-version", "the journal always has all kinds of entries"),
     ("nacre.store.open-timeout-ms", "a node reads its store however long that takes"),
 ];
 

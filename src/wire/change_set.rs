@@ -6,9 +6,6 @@ use super::configuration::Original;
 use super::source::{Choice, Source};
 use crate::model::configuration::Content;
 
-/// The beginning of the error for a body that can't be read, also if it is from a later release.
-pub(crate) const WRONG_JSON: &str = "the body is not the JSON that this route takes";
-
 /// Asks for a plan, or for applying one.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Request {
@@ -225,12 +222,6 @@ impl Audience {
 impl Request {
     pub(crate) fn new(source: Origin, choice: Choice, options: Options) -> Self {
         Self { source, choice, options, unknown: serde_json::Map::new() }
-    }
-
-    /// See [`Source::reduce_for_earlier_release`].
-    pub(crate) fn reduce_for_earlier_release(&mut self) -> bool {
-        let Origin::Texts(source) = &mut self.source else { return false };
-        source.reduce_for_earlier_release()
     }
 }
 

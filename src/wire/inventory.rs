@@ -22,7 +22,7 @@ pub(crate) struct Status {
     pub(crate) ready: bool,
     /// Why the node is not ready.
     pub(crate) reason: Option<String>,
-    /// Why a ready node refuses valid changes. A node of 0.7.0 doesn't say.
+    /// Why a ready node refuses valid changes.
     pub(crate) refusal: Option<String>,
     /// What the node reports to clients, such as `UP` or `READ_ONLY`.
     pub(crate) server_status: String,
@@ -32,9 +32,8 @@ pub(crate) struct Status {
     pub(crate) last_start: Start,
     pub(crate) incidents: Vec<Incident>,
     pub(crate) node_alerts: Vec<NodeAlert>,
-    #[serde(default)]
     pub(crate) maintenances: Vec<Maintenance>,
-    /// `None` if the node makes no backups, or runs 0.7.0.
+    /// `None` if the node makes no backups.
     pub(crate) backups: Option<Backups>,
     /// The last use of a backup in the node's data directory.
     pub(crate) last_restore: Option<Restoration>,

@@ -2,6 +2,8 @@
 //!
 //! The commands `offline` and `online` read them. Times are Unix ms.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::inventory::{Found, Maintenance, Name};
@@ -64,4 +66,7 @@ pub(crate) struct Spread {
     /// How long a resolver may keep the address, if a member answers for one of the services by DNS.
     #[serde(default, rename = "dnsTtlSeconds", skip_serializing_if = "Option::is_none")]
     pub(crate) dns_ttl_s: Option<u32>,
+    /// The services of which some member has no usable instance at another address. A server of 0.8.0 names none.
+    #[serde(default)]
+    pub(crate) without_others: BTreeSet<Name>,
 }

@@ -313,16 +313,6 @@ impl Source {
         source
     }
 
-    /// Leaves out what a server before release 0.4 can't do. Returns false if there is nothing of that.
-    pub(crate) fn reduce_for_earlier_release(&mut self) -> bool {
-        let count = self.texts.len();
-        self.texts.retain(|one| !one.is_only_created);
-        if self.texts.len() < count {
-            self.remarks.push("the server is older than 0.4, so missing keys of applications are not created".into());
-        }
-        std::mem::take(&mut self.brings_namespace) || self.texts.len() < count
-    }
-
     /// Notes why the source may lack texts.
     pub(crate) fn note_gap(&mut self, gap: &str) {
         self.reach.gap = Some(gap.to_owned());

@@ -101,8 +101,8 @@ pub fn parse(entry: &str, value: &str) -> Result<Option<Switch>> {
     }))
 }
 
-/// Returns the command that changes one switch of `present`, which has a name that the node shows. Its `value` is JSON,
-/// unless the switch is a version.
+/// Returns the command that changes one switch, which has a name that the node shows. Its `value` is JSON, unless the
+/// switch is a version. The `present` switches only tell which names and types there are.
 pub(crate) fn with_one(present: &Switches, entry: &str, value: &str) -> Result<Switch> {
     let name = RENAMED.iter().find(|(_, new)| *new == entry).map_or(entry, |(earlier, _)| earlier);
     let mut members: serde_json::Map<_, _> = serde_json::from_slice(&json(present)).unwrap_or_default();
@@ -110,7 +110,7 @@ pub(crate) fn with_one(present: &Switches, entry: &str, value: &str) -> Result<S
     let member = members.get_mut(name).ok_or_else(unchangeable)?;
     if FIXED.contains(&name) {
         let is_same = member.as_str().map_or_else(|| member.to_string(), str::to_owned) == value;
-        return if is_same { Ok(Switch::All(Box::new(present.clone()))) } else { Err(unchangeable()) };
+        return if is_same { Ok(Switch::Named(name.into(), member.to_string())) } else { Err(unchangeable()) };
     }
     *member = if member.is_string() {
         Value::String(version(value)?)
@@ -118,8 +118,9 @@ pub(crate) fn with_one(present: &Switches, entry: &str, value: &str) -> Result<S
         let parsed = serde_json::from_str::<Value>(value).ok().filter(|new| discriminant(new) == discriminant(member));
         parsed.ok_or_else(|| Error::Input(format!("the value of {entry} must be JSON such as {member}")))?
     };
-    let changed = all(&Value::Object(members).to_string()).map_err(|error| Error::Input(error.message().into()))?;
-    Ok(Switch::All(Box::new(changed)))
+    let switch = Switch::Named(name.into(), member.to_string());
+    all(&Value::Object(members).to_string()).map_err(|error| Error::Input(error.message().into()))?;
+    Ok(switch)
 }
 
 fn no_number(text: &str) -> Error {

@@ -65,7 +65,7 @@ fn a_server_that_is_absent_or_too_old_gets_one_line() {
     let old = serve(|_| Some(reply(404, CLOSE, "")));
     for line in ["status", "services", "services a", "offline 10.0.0.1", "online 10.0.0.1", "configs get a"] {
         at(absent, line).refuses(if line == "status" { 1 } else { 2 }, "can't be reached");
-        at(old, line).refuses(2, "nacre 0.7 or later");
+        at(old, line).refuses(2, "nacre 0.8 or later");
     }
 }
 

@@ -289,7 +289,6 @@ impl Board {
                 listened: BTreeSet::new(),
                 week: Week::of(&state.count, now.ms),
                 state,
-                series: None,
             }
         };
         keys.into_iter().map(sight).collect()
@@ -305,9 +304,6 @@ impl Board {
         now: Now,
     ) -> Vec<Entry> {
         sights.retain(|sight| !self.is_muted(&sight.service));
-        for sight in &mut sights {
-            sight.series.take().into_iter().for_each(|one| one.put_into(&mut sight.state, now.unstable_ms));
-        }
         sights.sort_by_cached_key(|sight| sight.service.clone());
         let mut entries = Vec::new();
         let asked: HashSet<_> = asked.iter().collect();

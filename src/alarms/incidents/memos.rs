@@ -15,9 +15,9 @@ use crate::model::swing::Fall;
 /// The first topic holds the states. In the others, earlier releases have their watches, series and write-offs.
 pub(super) const TOPICS: [&str; 4] = ["incidents", "outage", "crashes", "written-off"];
 
-/// What the releases from 0.3.0 to 0.5.0 store and send about an unstable or reduced service.
+/// What the releases from 0.3.0 to 0.5.0 have stored about an unstable or reduced service.
 #[derive(Debug, Clone, Deserialize)]
-pub(super) struct Series {
+struct Series {
     crashes: Vec<(Fall, bool)>,
     #[serde(default)]
     blackouts: Vec<(Fall, bool)>,
@@ -36,7 +36,7 @@ struct Shortfall {
 }
 
 impl Series {
-    pub(super) fn put_into(self, state: &mut State, unstable_ms: u64) {
+    fn put_into(self, state: &mut State, unstable_ms: u64) {
         let mut falls = Falls { marks: self.crashes, unstable: self.unstable, calm_ms: 0 };
         for (fall, _) in self.blackouts {
             falls.add(&Fall { is_orderly: matches!(fall.cause, Why::Request | Why::Peer), ..fall }, true);

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Now;
 use super::count::Count;
-use super::memos::Series;
 use super::state::State;
 use super::watch::{Phase, Watch};
 use crate::model::ServiceKey;
@@ -16,7 +15,7 @@ use crate::model::journal::Why;
 /// At most this many subscribers of a service are named.
 pub(super) const NAMED_SUBSCRIBERS: usize = 3;
 
-/// What one member sees of a service. Earlier releases read the fields of the outage and the demand in its `state`.
+/// What one member sees of a service.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Sight {
     pub(super) service: ServiceKey,
@@ -25,14 +24,10 @@ pub(crate) struct Sight {
     pub(super) subscribers: usize,
     pub(super) waiting: Vec<String>,
     /// The changed configurations that the addresses of the lost instances have listened to on this member.
-    #[serde(default)]
     pub(super) listened: BTreeSet<Key>,
-    #[serde(default)]
     pub(super) week: Week,
     #[serde(flatten)]
     pub(super) state: State,
-    #[serde(default, skip_serializing)]
-    pub(super) series: Option<Series>,
 }
 
 /// What decides whether a service is wanted.

@@ -9,13 +9,15 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-use super::{change, directory, provider};
+use super::{change, change_if, directory, provider};
 use crate::api::configurations::preload;
-use crate::api::{Admitted, App, current};
+use crate::api::guard::is_overtaken;
+use crate::api::{Admitted, App, Guard, change_with};
 use crate::auth::{Login, digest, password};
 use crate::error::{Error, Result};
 use crate::model::account::outsider::{OIDC_PREFIX, Outsider};
-use crate::model::account::{ADMIN_ROLE, AccountChange, is_ldap_user, is_role_name};
+use crate::model::account::{ADMIN_ROLE, AccountChange, PasswordHash, is_ldap_user, is_role_name};
+use crate::model::guard::Expect;
 use crate::outside::directory::Directory;
 use crate::outside::provider::Provider;
 use crate::settings::outside::OutsideSettings;
@@ -23,8 +25,6 @@ use crate::settings::outside::OutsideSettings;
 /// A role only exists while a user has it. This user has those of groups, so that their permissions don't depend on
 /// who has logged in. Nobody can log in as this user.
 const GROUPS_USER: &str = "(groups)";
-/// Another member may store the same user at the same time, so a write is tried this often.
-const TRIES: usize = 3;
 
 /// What a node needs for logins from outside.
 #[derive(Default)]
@@ -114,14 +114,16 @@ pub(crate) fn is_from_group(app: &App, role: &str, user: &str) -> bool {
     roles.is_some_and(|roles| roles.contains(role)) && !settings.granted_to(user).contains(&role.into())
 }
 
-/// Lets a role that groups can give exist before it gets a permission.
-pub(super) async fn prepare_role(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<()> {
+/// Lets a role that groups can give exist before it gets a permission, and expects it to stay.
+pub(super) async fn prepare_role(app: &App, admitted: &Admitted, role: &Arc<str>) -> Result<Option<Expect>> {
     let gives_any = servers(app).provider.is_some_and(|provider| provider.settings.roles.is_empty());
-    let is_granted = || app.registry.settings().roles().iter().any(|(granted, _)| granted == role);
-    if (gives_any && is_role_name(role) || roles_of_groups(app).contains(role)) && !is_granted() {
+    if !(gives_any && is_role_name(role) || roles_of_groups(app).contains(role)) || **role == *ADMIN_ROLE {
+        return Ok(None);
+    }
+    if !app.registry.settings().is_granted(role) {
         grant_to_groups(app, admitted, role).await?;
     }
-    Ok(())
+    Ok(Some(Expect::Role(role.clone())))
 }
 
 /// Keeps the permissions of the roles of groups, before `user` loses one role or all.
@@ -162,8 +164,7 @@ pub(super) async fn store(
     subject: &str,
     update: impl Fn(Outsider) -> Outsider,
 ) -> Result<Login> {
-    let mut tries = 0;
-    loop {
+    change_with(app, || async {
         let user: Arc<str> = choose().into();
         let stored = app.registry.settings().user(&user).map(|user| user.password_hash);
         let known = stored.as_deref().and_then(Outsider::read);
@@ -185,6 +186,7 @@ pub(super) async fn store(
         });
         let hash = record.stored();
         let login = Login::with(&user, &hash.0);
+        let guard = Guard::of_read([Expect::Password(user.clone(), stored.clone().map(PasswordHash))]);
         let wanted = match stored {
             Some(stored) if stored == hash.0 => return Ok(login),
             Some(_) => AccountChange::SetPassword { user, hash },
@@ -195,17 +197,15 @@ pub(super) async fn store(
             return Err(Error::Unavailable(reason));
         }
         let loses_nothing = known.is_some_and(|known| known.loses_nothing_in(&record));
-        tries += 1;
-        match change(app, author, wanted).await {
-            Ok(()) => return Ok(login),
-            Err(Error::Input(_)) if tries < TRIES && current::is_current(app).await => {}
+        match change_if(app, author, guard, wanted).await {
+            Ok(()) => Ok(login),
+            Err(error) if is_overtaken(&error) => Err(error),
             Err(error) if loses_nothing => {
                 tracing::warn!(user = &*login.user, %error, "new roles from groups can't be stored yet");
-                return Ok(login);
+                Ok(login)
             }
-            Err(error) => {
-                return Err(Error::Unavailable(format!("{} can't be stored: {}", login.user, error.message())));
-            }
+            Err(error) => Err(Error::Unavailable(format!("{} can't be stored: {}", login.user, error.message()))),
         }
-    }
+    })
+    .await
 }

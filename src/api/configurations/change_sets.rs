@@ -4,8 +4,8 @@
 //!  source -> goals (what is wanted of each key) -> plan (what differs) -> one command -> change set
 //! ```
 //!
-//! The node remembers no plan. An apply makes it again, and compares its tokens with those that the caller has seen. From
-//! then on, the guards in the command protect it.
+//! The node remembers no plan. An apply makes it again, and compares its tokens with those that the caller has seen. If the
+//! guard of the command fails, it does both again.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -17,12 +17,13 @@ use super::plan::{self, Prepared};
 use super::publish::{self, Checks, Publisher};
 use super::{check_serving, goals, has_doubt, may, reads_all, require, search, shared, texts, variants};
 use crate::api::survey::{self, Question, Replies};
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, Guard, change_with};
 use crate::auth::access::Action;
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{LabelText, Outcome};
 use crate::model::configuration::{ChangeSet, Condition, Key, Operation, origin};
-use crate::wire::change_set::{Audience, Entry, Listener, Options, Plan, Request, WRONG_JSON};
+use crate::model::guard::Expect;
+use crate::wire::change_set::{Audience, Entry, Listener, Options, Plan, Request};
 use crate::wire::source::{self, Choice, Source, Wanted};
 
 /// An error names at most this many keys.
@@ -40,19 +41,21 @@ pub(crate) async fn plan(app: &Arc<App>, by: &Publisher, request: Bytes) -> Resu
 /// Carries out the plan for a request, wholly or not at all.
 pub(crate) async fn apply(app: &Arc<App>, by: &Publisher, request: Bytes) -> Result<Plan> {
     let _turn = shared(app).importing.lock().await;
-    let (prepared, options) = prepare(app, by, request, true).await?;
-    if let Some(seen) = options.seen {
-        compare(app, &prepared, &seen)?;
-    }
-    let checks = if options.force { Checks::Forced } else { by.checks };
-    carry_out(app, &Publisher { checks, ..by.clone() }, prepared).await
+    change_with(app, || async {
+        let (prepared, options) = prepare(app, by, request.clone(), true).await?;
+        if let Some(seen) = options.seen {
+            compare(app, &prepared, &seen)?;
+        }
+        let checks = if options.force { Checks::Forced } else { by.checks };
+        carry_out(app, &Publisher { checks, ..by.clone() }, prepared).await
+    })
+    .await
 }
 
 async fn prepare(app: &Arc<App>, by: &Publisher, request: Bytes, applies: bool) -> Result<(Prepared, Options)> {
     let (node, admitted) = (Arc::clone(app), by.admitted.clone());
     let work = move || {
         let Request { source, choice, options, unknown } = parse(&request)?;
-        drop(request);
         if let Some(name) = unknown.keys().next() {
             return Err(Error::Input(format!("a request has no field {name}")));
         }
@@ -66,21 +69,25 @@ async fn prepare(app: &Arc<App>, by: &Publisher, request: Bytes, applies: bool) 
 pub(crate) fn parse<T: serde::de::DeserializeOwned>(request: &[u8]) -> Result<T> {
     serde_json::from_slice(request).map_err(|error| {
         let (line, column) = (error.line(), error.column());
-        Error::Input(format!("{WRONG_JSON}, at line {line}, column {column}"))
+        Error::Input(format!("the body is not the JSON that this route takes, at line {line}, column {column}"))
     })
 }
 
 /// Fails unless `plan` is the one whose tokens the caller has `seen`.
-fn compare(app: &App, Prepared { plan, terms, .. }: &Prepared, seen: &[String]) -> Result<()> {
+fn compare(app: &App, Prepared { plan, read, .. }: &Prepared, seen: &[String]) -> Result<()> {
     let seen: HashSet<&str> = seen.iter().map(String::as_str).collect();
     let tokened = || plan.entries.iter().filter(|entry| !entry.token.is_empty());
     let key = |entry: &Entry| Key::new(&entry.namespace, &entry.group, &entry.data_id).ok();
     let mut others: BTreeSet<Key> = tokened().filter(|entry| !seen.contains(&*entry.token)).filter_map(key).collect();
     if !others.is_empty() {
         // A change set that arrived during the planning has also changed keys that were read before it.
-        let changed =
-            terms.guards.iter().filter(|(key, version)| app.registry.configurations().version(key) != *version);
-        others.extend(changed.map(|(key, _)| key.clone()));
+        for expect in read {
+            if let Expect::Version(key, version) = expect
+                && app.registry.configurations().version(key) != *version
+            {
+                others.insert(key.clone());
+            }
+        }
         return Err(outdated(app, &Vec::from_iter(others)));
     }
     // A refused key has no token, and says more about itself.
@@ -114,7 +121,7 @@ pub(super) fn last_change(app: &App, key: &Key) -> String {
 }
 
 pub(super) async fn carry_out(app: &App, by: &Publisher, prepared: Prepared) -> Result<Plan> {
-    let Prepared { mut plan, publications, drafts: stored, terms } = prepared;
+    let Prepared { mut plan, publications, drafts: stored, terms, read } = prepared;
     let refusals: Vec<String> = plan.entries.iter().filter_map(Entry::refusal).collect();
     if !refusals.is_empty() {
         return Err(Error::Input(format!("nothing was applied: {}", some_of(refusals.into_iter()))));
@@ -122,12 +129,11 @@ pub(super) async fn carry_out(app: &App, by: &Publisher, prepared: Prepared) -> 
     if plan.changes_nothing() {
         return Ok(plan);
     }
-    let (mut drafts, pieces) = publish::packed(app, by, publications).await?;
+    let (mut drafts, pieces) = publish::packed(app, by, publications.into()).await?;
     drafts.extend(stored);
-    match publish::commit(app, by, drafts, pieces, Condition::Overwrite, Some(terms)).await? {
-        Outcome::Outdated(keys) => return Err(outdated(app, &keys)),
-        Outcome::Applied(number) => plan.change_set = Some(number),
-        _ => {}
+    let outcome = publish::commit(app, by, Guard::of_read(read), (drafts, pieces), Condition::Overwrite, Some(terms));
+    if let Outcome::Applied(number) = outcome.await? {
+        plan.change_set = Some(number);
     }
     Ok(plan)
 }

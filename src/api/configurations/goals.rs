@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::publish::copies;
+use super::publish::expect_current;
 use super::search::{Query, candidates_of, hits};
-use super::{change_sets, has_doubt, may, reads_all, removals};
+use super::{change_sets, copies, has_doubt, may, reads_all, removals};
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
@@ -16,6 +16,7 @@ use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::LabelText;
 use crate::model::configuration::variant::title_of;
 use crate::model::configuration::{Content, Key, Operation};
+use crate::model::guard::Expect;
 use crate::wire::change_set::{Options, Origin, Spared, Upload};
 use crate::wire::source::{self, Choice, DOUBT, Reach, Source, Wanted};
 
@@ -45,6 +46,8 @@ pub(super) struct Goals {
     pub(super) remarks: Vec<String>,
     pub(super) undoes: Option<u64>,
     pub(super) spared: Vec<Spared>,
+    /// The texts of the node from which the goals were made.
+    pub(super) read: Vec<Expect>,
     reach: Reach,
 }
 
@@ -63,6 +66,7 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
                 if !may(app, admitted, Action::Read, &key) {
                     goals.reach.spared.insert([key.group(), key.data_id()].join("/"));
                 } else if choice.takes_key(&copy) {
+                    goals.read.push(expect_current(&key, Some(&found)));
                     goals.all.push(Goal::Stored(copy, Some(found.content.marked(false))));
                 }
             }
@@ -71,12 +75,12 @@ pub(super) fn of(app: &App, admitted: &Admitted, origin: Origin, choice: &Choice
             goals
         }
         Origin::Copies(originals) => {
-            let drafts = copies(app, admitted, None, target, &originals)?;
+            let (drafts, read) = copies::find(app, admitted, None, target, &originals)?;
             if drafts.len() < originals.len() {
                 return Err(Error::Input("a configuration to copy doesn't exist any more".into()));
             }
             let all = drafts.into_iter().map(|draft| Goal::Stored(draft.key, Some(draft.content))).collect();
-            Goals { all, ..Goals::default() }
+            Goals { all, read, ..Goals::default() }
         }
         Origin::Undo(_) if options.prune => return Err(Error::Input("an undo can't prune".into())),
         Origin::Undo(number) => before(app, admitted, number, choice, options.force)?,
@@ -172,6 +176,7 @@ fn before(app: &App, admitted: &Admitted, number: u64, choice: &Choice, force: b
     let mut goals = Goals { undoes: Some(number), ..Goals::default() };
     for (key, entry) in entries {
         let earlier = (entry.operation != Operation::Create).then(|| entry.content.clone());
+        goals.read.push(Expect::Version(key.clone(), table.version(&key)));
         let now = table.current(&key).map(|current| current.content.clone());
         let differs = |other: &Option<Content>| {
             let [now, other] = [&now, other].map(|side| side.as_ref().map(|content| content.marked(false)));

@@ -1,7 +1,7 @@
 //! Compares what a request wants with what the node has. This is slow work, and it changes nothing.
 //!
-//! The result is the plan that people see, together with the command that would carry it out. That command has a guard
-//! for each key of the plan, so the committer refuses it if any of them changes in the meantime.
+//! The result is the plan that people see, together with the command that would carry it out. Its guard covers
+//! each key of the plan, so the committer refuses it if any of them changes in the meantime.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
 use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail, reference};
+use crate::model::guard::Expect;
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::change_set::{Action, Entry, Field, Options, Origin, Plan};
 use crate::wire::configuration::limits::{self, details_bytes};
@@ -41,6 +42,7 @@ pub(super) struct Prepared {
     pub(super) publications: Vec<Publication>,
     pub(super) drafts: Vec<Draft>,
     pub(super) terms: Terms,
+    pub(super) read: Vec<Expect>,
 }
 
 struct Planner<'a> {
@@ -74,11 +76,19 @@ pub(super) fn make(
     let mut planner =
         Planner { app, admitted, options, applies, prepared, places, names_bytes: 0, diffs_bytes: 0, diffs_until };
     goals.all.into_iter().for_each(|goal| planner.add(goal));
+    let originals =
+        goals.read.iter().filter_map(|one| if let Expect::Current(key, _) = one { Some(key) } else { None });
+    planner.names_bytes += originals.map(|key| GUARD_BYTES + key.as_str().len()).sum::<usize>();
     if planner.names_bytes > MAX_NAMES_BYTES && !options.read_only {
         let limit = format!("the names and details of one change set may have {} KiB", MAX_NAMES_BYTES >> 10);
         return Err(Error::Input(format!("{limit}; apply it in parts with --only")));
     }
-    let Prepared { mut plan, publications, drafts, terms } = planner.prepared;
+    let Prepared { mut plan, publications, drafts, terms, mut read } = planner.prepared;
+    // An undo has read the same keys before, so it needs no second guard for them.
+    if goals.undoes.is_some() {
+        read.clear();
+    }
+    read.extend(goals.read);
     let used: BTreeSet<&str> = planner.places.keys().map(Key::namespace).collect();
     let is_unknown = |id: &&&str| !goals.labels.contains_key(**id) && !goals::is_namespace(app, id);
     if let Some(id) = used.iter().find(is_unknown).filter(|_| goals.undoes.is_none()) {
@@ -90,7 +100,7 @@ pub(super) fn make(
     plan.remarks.splice(..0, goals.remarks);
     plan.spared = goals.spared;
     let terms = Terms { labels, message: options.message.trim().to_owned(), undoes: goals.undoes, ..terms };
-    Ok(Prepared { plan, publications, drafts, terms })
+    Ok(Prepared { plan, publications, drafts, terms, read })
 }
 
 /// Returns those `labels` that have to be created. Only an admin creates namespaces, so others can only fill those that
@@ -170,7 +180,7 @@ impl Planner<'_> {
             (Some(_), Some(_)) => Action::Changed,
         };
         self.names_bytes += GUARD_BYTES + key.as_str().len();
-        self.prepared.terms.guards.push((key.clone(), version));
+        self.prepared.read.push(Expect::Version(key.clone(), version));
         if entry.action == Action::Unchanged {
             let remark = flaw_of(self.app, &key).map(|flaw| format!("Applications can't read {key}: {flaw}."));
             self.prepared.plan.remarks.extend(remark);

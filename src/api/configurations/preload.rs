@@ -1,7 +1,7 @@
 //! Fills an empty node or cluster with the texts of `--preload`, as its first change set.
 //!
 //! The newest change set is never removed, so a node is filled only once, even if somebody removes all its texts later.
-//! Several members of a new cluster may try at once. The guards of the change set let one of them win.
+//! Several members of a new cluster may try at once. The guard of the change set lets one of them win.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::publish::{Checks, Publisher};
 use super::{change_sets, plan, shared};
 use crate::api::current::is_current;
+use crate::api::guard::is_overtaken;
 use crate::api::{Admitted, App, values};
 use crate::error::Result;
 use crate::model::Row;
@@ -72,7 +73,7 @@ pub(crate) fn of_cluster(app: Arc<App>, preload: Result<Preload>) -> impl Future
                     Ok(()) => break,
                     // Another member may have been faster, and its texts may have filled the quota.
                     Err(error) if error.is_refusal() && is_current(&app).await && !has_data(&app) => return Err(error),
-                    Err(error) if error.is_refusal() => {}
+                    Err(error) if error.is_refusal() || is_overtaken(&error) => {}
                     Err(error) => {
                         tracing::warn!(%error, "the cluster can't be filled yet; trying again");
                         tokio::time::sleep(RETRY).await;

@@ -9,25 +9,27 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use itertools::Itertools as _;
 use tokio::time::Instant;
 
 use super::texts::SMALL_BYTES;
-use super::{hotfixes, prune, require, search, shared, variants};
+use super::{prune, require, shared, variants};
+use crate::api::guard::is_overtaken;
 use crate::api::room::{self, Quota};
-use crate::api::values::check::{self, Approval};
-use crate::api::values::is_tried_again;
-use crate::api::{self, Admitted, App, current};
+use crate::api::values::check;
+use crate::api::{self, Admitted, App, Guard, change_with};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
 use crate::model::Metadata;
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::{
-    Condition, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text, detail, origin,
-    reference,
+    Condition, Configuration, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text,
+    detail, origin, reference,
 };
-use crate::wire::configuration::Original;
+use crate::model::guard::Expect;
 use crate::wire::configuration::limits::{self, details_bytes};
 
 /// The largest number of configurations that one request may change.
@@ -51,7 +53,7 @@ pub(crate) struct Publisher {
     /// The user that the request names. The history shows it if the caller has no login.
     pub(crate) named_user: Option<String>,
     pub(crate) checks: Checks,
-    /// The version of the configuration that the caller has been shown. Nothing changes if it has another one by now.
+    /// The version of the configuration or value that the caller has been shown. Nothing changes if it has another one by now.
     pub(crate) seen: Option<u64>,
 }
 
@@ -83,13 +85,34 @@ impl Publisher {
         Signature { time_us, user, address }
     }
 
-    pub(in crate::api) async fn run(&self, app: &App, change: ConfigurationChange) -> Result<Outcome> {
-        let change = match self.seen {
-            Some(seen) if !change.keys().is_empty() => ConfigurationChange::Guarded(seen, Box::new(change)),
-            _ => change,
-        };
-        api::change(app, &self.admitted, Command::Configuration(change)).await
+    /// Carries out `change` if `guard` is met, and if its keys are as the caller has seen them.
+    pub(in crate::api) fn run(
+        &self,
+        app: &App,
+        mut guard: Guard,
+        change: ConfigurationChange,
+    ) -> impl Future<Output = Result<Outcome>> {
+        if let Some(seen) = self.seen {
+            guard.given.splice(..0, change.keys().into_iter().dedup().map(|key| Expect::Version(key.clone(), seen)));
+        }
+        api::change_if(app, &self.admitted, guard, Command::Configuration(change))
     }
+}
+
+/// Expects a key to keep the `current` text that has been read.
+pub(in crate::api) fn expect_current(key: &Key, current: Option<&Configuration>) -> Expect {
+    Expect::Current(key.clone(), current.map_or(0, Configuration::version))
+}
+
+/// Expects a key to keep its present traits. This must be called before they are read.
+pub(super) fn expect_traits(app: &App, key: &Key) -> Expect {
+    Expect::Traits(key.clone(), app.registry.configurations().traits(key))
+}
+
+/// Returns what `condition` expects of a variant, or without a name of the current text.
+pub(super) fn expect_md5(condition: &Condition, key: &Key, variant: Option<&str>) -> Option<Expect> {
+    let Condition::Md5(md5) = condition else { return None };
+    Some(Expect::Md5(key.clone(), variant.map(Box::from), md5.clone()))
 }
 
 impl Publication {
@@ -113,98 +136,46 @@ pub(crate) fn condition_of(cas_md5: Option<&str>) -> Condition {
     md5.map_or(Condition::Overwrite, Condition::Md5)
 }
 
-/// Publishes texts. Returns the keys that were taken, if `condition` asks to leave such keys alone.
-pub(crate) async fn publish(
-    app: &App,
-    by: &Publisher,
-    publications: Vec<Publication>,
-    condition: Condition,
-) -> Result<Vec<Key>> {
-    for publication in &publications {
-        require(app, &by.admitted, Action::Write, &publication.key)?;
-        publication.check()?;
-        check::require_kept_secrets(app, by, publication).await?;
-    }
-    let (drafts, pieces) = packed(app, by, publications).await?;
-    check_drafts(&drafts)?;
-    let drafts = drafts.into_iter().map(variants::with_name).collect();
-    commit(app, by, drafts, pieces, condition, None).await.map(taken)
-}
-
-fn taken(outcome: Outcome) -> Vec<Key> {
-    if let Outcome::Taken(keys) = outcome { keys } else { Vec::new() }
+/// Publishes a text.
+pub(crate) async fn publish(app: &App, by: &Publisher, publication: Publication, condition: Condition) -> Result<()> {
+    require(app, &by.admitted, Action::Write, &publication.key)?;
+    publication.check()?;
+    let publications: Arc<[Publication]> = Arc::new([publication]);
+    change_with(app, || async {
+        let guard = Guard::of_read(publications.iter().map(|one| expect_traits(app, &one.key)));
+        for publication in &*publications {
+            check::require_kept_secrets(app, by, publication).await?;
+        }
+        let (drafts, pieces) = packed(app, by, publications.clone()).await?;
+        check_drafts(&drafts)?;
+        let drafts = drafts.into_iter().map(variants::with_name).collect();
+        commit(app, by, guard, (drafts, pieces), condition.clone(), None).await.map(drop)
+    })
+    .await
 }
 
 /// Cuts texts into pieces, on another thread unless they are small.
 pub(super) async fn packed(
     app: &App,
     by: &Publisher,
-    publications: Vec<Publication>,
+    publications: Arc<[Publication]>,
 ) -> Result<(Vec<Draft>, Vec<NumberedPiece>)> {
     let is_small = publications.iter().map(|one| one.text.len()).sum::<usize>() <= SMALL_BYTES;
-    let work = move || pack(publications);
+    let work = move || pack(&publications);
     if is_small { Ok(work()) } else { shared(app).workers.run(by.peer, work).await }
 }
 
-fn pack(publications: Vec<Publication>) -> (Vec<Draft>, Vec<NumberedPiece>) {
+fn pack(publications: &[Publication]) -> (Vec<Draft>, Vec<NumberedPiece>) {
     let (mut drafts, mut pieces, mut packed) = (Vec::new(), Vec::new(), HashSet::new());
     for Publication { key, text, kind, details } in publications {
-        let details = reference::marked(details, &text);
-        let (text, its_pieces) = Text::pack(&text);
+        let details = reference::marked(details.clone(), text);
+        let (text, its_pieces) = Text::pack(text);
         if packed.insert(text.id) {
             pieces.extend(its_pieces);
         }
-        drafts.push(Draft { key, content: Content { text, kind, details } });
+        drafts.push(Draft { key: key.clone(), content: Content { text, kind: *kind, details } });
     }
     (drafts, pieces)
-}
-
-/// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys. Returns those that it has
-/// left alone.
-pub(super) async fn apply_without_plan(
-    app: &App,
-    by: &Publisher,
-    (drafts, pieces): (Vec<Draft>, Vec<NumberedPiece>),
-    condition: Condition,
-    terms: Terms,
-) -> Result<Vec<Key>> {
-    check_drafts(&drafts)?;
-    commit(app, by, drafts, pieces, condition, Some(terms)).await.map(taken)
-}
-
-/// Returns the copies of configurations in `namespace`. Unknown numbers are left out, and so are those outside of the
-/// namespace `source`, if there is one. This is slow work.
-pub(crate) fn copies(
-    app: &App,
-    admitted: &Admitted,
-    source: Option<&str>,
-    namespace: &str,
-    originals: &[Original],
-) -> Result<Vec<Draft>> {
-    admitted.require_current()?;
-    let found = search::by_ids(app, admitted, Action::Read, source, originals.iter().map(|original| original.id))?;
-    let mut drafts = Vec::new();
-    for Original { id, group, data_id } in originals {
-        let Some((key, configuration)) = found.get(id) else { continue };
-        let [group, data_id] =
-            [group, data_id].map(|name| name.as_deref().map(str::trim).filter(|one| !one.is_empty()));
-        let key = Key::new(namespace, group.unwrap_or(key.group()), data_id.unwrap_or(key.data_id()))?;
-        require(app, admitted, Action::Write, &key)?;
-        drafts.push(copy_of(key, &configuration.content.marked(false)));
-    }
-    Ok(drafts)
-}
-
-/// Publishes the result of [`copies`]. Returns the keys that were taken.
-pub(crate) async fn clone(app: &App, by: &Publisher, copies: Vec<Draft>, condition: Condition) -> Result<Vec<Key>> {
-    apply_without_plan(
-        app,
-        by,
-        (copies, Vec::new()),
-        condition,
-        Terms { message: hotfixes::CLONE.into(), ..Terms::default() },
-    )
-    .await
 }
 
 /// Returns a draft that keeps no detail of the configuration that it replaces.
@@ -213,21 +184,19 @@ pub(super) fn copy_of(key: Key, content: &Content) -> Draft {
     Draft { key, content: Content { details, ..*content } }
 }
 
-/// Stores texts and points keys at them. With `terms`, that is a change set.
+/// Stores texts and points keys at them. With `terms`, that is a change set. This reads the traits of the keys, so `guard`
+/// has to cover these. An MD5 in `condition` is about the first text.
 pub(super) async fn commit(
     app: &App,
     by: &Publisher,
-    mut drafts: Vec<Draft>,
-    pieces: Vec<NumberedPiece>,
+    mut guard: Guard,
+    (mut drafts, pieces): (Vec<Draft>, Vec<NumberedPiece>),
     condition: Condition,
     terms: Option<Terms>,
 ) -> Result<Outcome> {
     let table = app.registry.configurations();
-    // Members of 0.7.0 resolve the command too, and would create the key. So its proposer has to check this.
-    if app.has_group() && condition.expects_text() {
-        current::require(app).await?;
-        table.require_expected(&drafts, &condition)?;
-    }
+    guard.given.extend(drafts.first().and_then(|first| expect_md5(&condition, &first.key, first.content.variant())));
+    let condition = if let Condition::Md5(_) = condition { Condition::Overwrite } else { condition };
     // A key keeps its origin. The command has to say so, because a stored Raft log must replay with the same result.
     for Draft { key, content } in drafts.iter_mut().filter(|draft| draft.content.variant().is_none()) {
         if !content.has_mark() && table.current(key).is_some_and(|current| current.content.has_mark()) {
@@ -239,48 +208,40 @@ pub(super) async fn commit(
     {
         return Err(Error::Input(format!("dataId and group may not begin or end with a blank: '{key}'")));
     }
-    if !drafts.iter().any(|draft| draft.content.has_references()) {
-        return store(app, by, (&drafts, &pieces), &condition, terms.as_ref(), None).await;
+    let mut approval = None;
+    if drafts.iter().any(|draft| draft.content.has_references()) {
+        // Other publications needn't carry the state of this check.
+        let approved = approval.insert(Box::pin(check::approve(app, by, (&drafts, &pieces), &condition)).await?);
+        guard.read.append(&mut approved.read);
     }
-    let with_references = async {
-        let mut attempts = 0;
-        loop {
-            let approval = check::approve(app, by, (&drafts, &pieces), &condition).await?;
-            let outcome = store(app, by, (&drafts, &pieces), &condition, terms.as_ref(), Some(approval)).await;
-            if !is_tried_again(&outcome, &mut attempts).await {
-                return outcome;
-            }
-        }
-    };
-    // Other publications needn't carry the state of this one.
-    Box::pin(with_references).await
+    let filled = approval.as_ref().map_or(0, |approval| approval.growth);
+    store(app, by, &guard, (&drafts, &pieces), &condition, terms.as_ref(), filled).await
 }
 
-/// Carries out a publication that has been checked. One with references needs an `approval`.
+/// Carries out a publication that has been checked. Its `filled` texts take this many bytes more of the quota.
 async fn store(
     app: &App,
     by: &Publisher,
+    guard: &Guard,
     (drafts, pieces): (&[Draft], &[NumberedPiece]),
     condition: &Condition,
     terms: Option<&Terms>,
-    approval: Option<Approval<'_>>,
+    filled: usize,
 ) -> Result<Outcome> {
     let table = app.registry.configurations();
     let complete: HashSet<_> =
         drafts.iter().map(|one| one.content.text).filter(|text| table.is_complete(text)).map(|text| text.id).collect();
     let new: Vec<NumberedPiece> = pieces.iter().filter(|(id, ..)| !complete.contains(id)).cloned().collect();
-    let replaces = matches!(condition, Condition::Overwrite | Condition::Md5(_));
+    let replaces = *condition == Condition::Overwrite;
     let _turn = if store_size(&new) > PIECES_BYTES { Some(shared(app).storing.lock().await) } else { None };
     let removals = terms.map_or(&[][..], |terms| &terms.removals);
-    let filled = approval.as_ref().map_or(0, |approval| approval.growth);
-    let checked = approval.as_ref().map(|approval| approval.version);
     let promise = Promise::make(app, table.growth(drafts, &new, replaces, removals) + filled, store_size(&new))?;
     let unpaid = table.added_by(drafts, &new, condition, terms.is_some()) + filled;
     let mut sender = Sender {
         app,
         by,
         terms,
-        checked,
+        guard,
         unpaid,
         grows: promise.bytes > 0,
         patient_until: Instant::now() + room::SHORT_WAIT,
@@ -290,9 +251,10 @@ async fn store(
         // A text that was there has been pruned meanwhile.
         outcome = sender.send(drafts, pieces, condition).await;
     }
-    let is_refused = outcome
-        .as_ref()
-        .map_or_else(Error::is_refusal, |outcome| !matches!(outcome, Outcome::Done | Outcome::Applied(_)));
+    let is_refused = outcome.as_ref().map_or_else(
+        |error| error.is_refusal() || is_overtaken(error),
+        |outcome| !matches!(outcome, Outcome::Done | Outcome::Applied(_)),
+    );
     if is_refused && store_size(&new) > PIECES_BYTES {
         prune::forget(app, new.iter().map(|(id, ..)| *id).collect()).await;
     }
@@ -303,7 +265,7 @@ async fn store(
         _ => 0,
     });
     // The history gives way afterwards, because a refused publication must change nothing.
-    prune::make_room(app, if matches!(outcome, Outcome::Outdated(_)) { 0 } else { sender.unpaid }).await;
+    prune::make_room(app, sender.unpaid).await;
     Ok(outcome)
 }
 
@@ -326,8 +288,7 @@ struct Sender<'a> {
     app: &'a App,
     by: &'a Publisher,
     terms: Option<&'a Terms>,
-    /// The version of the values that its references were checked against.
-    checked: Option<u64>,
+    guard: &'a Guard,
     /// The bytes of the publication for which no history has made room yet.
     unpaid: usize,
     grows: bool,
@@ -343,7 +304,7 @@ impl Sender<'_> {
             if bytes + size > PIECES_BYTES {
                 room::yield_to_stragglers(app).await;
                 self.wait_for_room().await?;
-                by.run(app, ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
+                by.run(app, Guard::default(), ConfigurationChange::Store(std::mem::take(&mut waiting))).await?;
                 stored += std::mem::take(&mut bytes);
                 // If the disk can't carry the pieces beside the history, the history has to give way beforehand.
                 if self.unpaid > 0 && app.registry.configurations().usage().bytes > app.quota().peak_bytes {
@@ -358,14 +319,13 @@ impl Sender<'_> {
         self.wait_for_room().await?;
         let (pieces, drafts, condition, signature) = (waiting, drafts.to_vec(), condition.clone(), by.signature(app));
         let change = match self.terms.cloned().map(Box::new) {
+            Some(terms) if drafts.iter().any(|draft| draft.content.variant().is_some()) => {
+                ConfigurationChange::Restore { drafts, by: signature, terms }
+            }
             Some(terms) => ConfigurationChange::Apply { pieces, drafts, condition, by: signature, terms },
             None => ConfigurationChange::Publish { pieces, drafts, condition, by: signature },
         };
-        let change = match self.checked {
-            Some(version) => ConfigurationChange::Checked(version, Box::new(change)),
-            None => change,
-        };
-        by.run(app, change).await
+        by.run(app, self.guard.clone(), change).await
     }
 
     async fn wait_for_room(&self) -> Result<()> {
@@ -418,10 +378,13 @@ impl Drop for Promise<'_> {
     }
 }
 
-/// Removes configurations with their variants. It is no error if one doesn't exist.
-pub(crate) async fn remove(app: &App, by: &Publisher, keys: BTreeSet<Key>) -> Result<()> {
+/// Removes configurations with their variants, if their current texts fit `condition`. It is no error if one doesn't exist.
+pub(crate) async fn remove(app: &App, by: &Publisher, keys: BTreeSet<Key>, condition: Condition) -> Result<()> {
     keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
-    by.run(app, ConfigurationChange::Remove(keys.into_iter().collect(), by.signature(app))).await.map(drop)
+    let guard =
+        Guard { given: keys.iter().filter_map(|key| expect_md5(&condition, key, None)).collect(), read: Vec::new() };
+    let removal = || ConfigurationChange::Remove(keys.iter().cloned().collect(), by.signature(app));
+    change_with(app, || by.run(app, guard.clone(), removal())).await.map(drop)
 }
 
 /// Lets the nodes say "not found" again after a store was damaged. Only an admin may decide that.

@@ -6,10 +6,11 @@ use super::preview::{Preview, VALUES_STAY};
 use super::publish::{self, Publisher};
 use super::versions::{self, Place};
 use super::{hotfixes, keep, require, revision, variants};
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, Guard, change_with};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::model::configuration::{Condition, Content, Key, Operation, Terms};
+use crate::model::guard::Expect;
 use crate::wire::change_set::Plan;
 
 /// What a rollback goes back to.
@@ -68,24 +69,22 @@ pub(crate) fn plan(app: &App, admitted: &Admitted, key: &Key, target: Target, ha
     Ok(preview.finish())
 }
 
-/// Publishes the texts of `target` again.
+/// Publishes the texts of `target` again, wholly or not at all.
 pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, target: Target, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
-    let contents = contents(app, &by.admitted, &key, target)?;
-    let Some((first, others)) = contents.split_first() else { return Ok(()) };
-    publish_again(app, by, &key, first, condition).await?;
-    // One command can only publish one text of a key, so the variants follow in commands of their own. The first command has
-    // outdated the guard, and `Skip` spares a variant that somebody has published since.
-    let unguarded = Publisher { seen: None, ..by.clone() };
-    for variant in others {
-        publish_again(app, &unguarded, &key, variant, Condition::Skip).await?;
-    }
-    Ok(())
-}
-
-async fn publish_again(app: &App, by: &Publisher, key: &Key, content: &Content, condition: Condition) -> Result<()> {
-    let drafts = vec![variants::with_name(publish::copy_of(key.clone(), content))];
-    let terms = content.variant().is_none().then(|| Terms { message: hotfixes::rollback_of(key), ..Terms::default() });
-    publish::commit(app, by, drafts, Vec::new(), condition, terms).await.map(drop)
+    change_with(app, || async {
+        let guard = Guard::of_read([Expect::Version(key.clone(), app.registry.configurations().version(&key))]);
+        let contents = contents(app, &by.admitted, &key, target)?;
+        let drafts =
+            contents.iter().map(|content| variants::with_name(publish::copy_of(key.clone(), content))).collect();
+        let is_one_variant = matches!(&*contents, [only] if only.variant().is_some());
+        let terms = if is_one_variant {
+            None
+        } else {
+            Some(Terms { message: hotfixes::rollback_of(&key), ..Terms::default() })
+        };
+        publish::commit(app, by, guard, (drafts, Vec::new()), condition.clone(), terms).await.map(drop)
+    })
+    .await
 }

@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::publish::{MAX_AT_ONCE, Publication, Publisher, apply_without_plan, check_drafts, packed};
+use super::publish::{
+    MAX_AT_ONCE, Publication, Publisher, check_drafts, commit, expect_current, expect_traits, packed,
+};
 use super::search::Found;
 use super::texts::{self, Form};
 use super::{hotfixes, keep, plan, require, shared};
-use crate::api::App;
+use crate::api::{App, Guard, change_with};
 use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::import;
-use crate::model::DEFAULT_NAMESPACE;
-use crate::model::command::LabelText;
-use crate::model::configuration::{Condition, Content, Draft, Key, Kind, Terms};
+use crate::model::command::{LabelText, Outcome};
+use crate::model::configuration::{Condition, Content, Draft, Key, Kind, NumberedPiece, Terms};
+use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::archive::{self, Archive, MAX_UNPACKED_BYTES, Packed};
 use crate::wire::dump;
 use crate::wire::source::Choice;
@@ -43,63 +45,95 @@ pub(crate) async fn import(
 ) -> Result<Transfer> {
     // An unpacked archive takes much more memory than its request, so there is only one at a time.
     let _turn = shared(app).importing.lock().await;
-    let namespace = namespace.to_owned();
-    let is_dump = !bytes.starts_with(b"PK") && dump::is_dump(&bytes);
     by.admitted.require_current()?;
-    let registry = app.registry.clone();
-    let work = move || {
-        let known = |key: &Key| registry.configurations().current(key).map(|current| current.content.kind);
-        let usual_kind = |key: &Key| known(key).unwrap_or_else(|| Kind::of_file(key.data_id()));
-        if is_dump { read_dump(&namespace, &bytes, &usual_kind) } else { read_checked(&namespace, &bytes, &usual_kind) }
-    };
-    let (publications, unrecognized, labels) = shared(app).workers.run(by.peer, work).await??;
-    let keys: Vec<Key> = publications.iter().map(|one| one.key.clone()).collect();
-    if keys.is_empty() {
+    change_with(app, || try_to_import(app, by, namespace.to_owned(), bytes.clone(), condition.clone())).await
+}
+
+async fn try_to_import(
+    app: &App,
+    by: &Publisher,
+    namespace: String,
+    bytes: bytes::Bytes,
+    condition: Condition,
+) -> Result<Transfer> {
+    let is_dump = !bytes.starts_with(b"PK") && dump::is_dump(&bytes);
+    let work = move || if is_dump { read_dump(&namespace, &bytes) } else { read_checked(&namespace, &bytes) };
+    let (files, unrecognized, labels) = shared(app).workers.run(by.peer, work).await??;
+    if files.is_empty() {
         return Ok(Transfer { unrecognized, ..Transfer::default() });
     }
-    keys.iter().try_for_each(|key| require(app, &by.admitted, Action::Write, key))?;
-    let labels = plan::missing_labels(app, &by.admitted, labels, keys.iter().map(Key::namespace).collect())?;
-    let (mut drafts, pieces) = packed(app, by, publications).await?;
-    if condition == Condition::Overwrite {
-        for Draft { key, content } in &mut drafts {
-            if let Some(before) = app.registry.configurations().current(key) {
-                content.details = keep::unnamed(Some(&before.content), content.text, content.details.iter());
-            }
+    files.iter().try_for_each(|(file, _)| require(app, &by.admitted, Action::Write, &file.key))?;
+    let used = files.iter().map(|(file, _)| file.key.namespace()).collect();
+    let labels = plan::missing_labels(app, &by.admitted, labels, used)?;
+    let (publications, names_kind): (Vec<_>, Vec<_>) = files.into_iter().unzip();
+    let (mut drafts, pieces) = packed(app, by, publications.into()).await?;
+    let mut guard = Guard::default();
+    for (Draft { key, content }, names_kind) in drafts.iter_mut().zip(names_kind) {
+        if condition != Condition::Overwrite {
+            guard.read.push(expect_traits(app, key));
+            continue;
+        }
+        let before = app.registry.configurations().current(key);
+        guard.read.push(expect_current(key, before.as_deref()));
+        if let Some(before) = before {
+            content.details = keep::unnamed(Some(&before.content), content.text, content.details.iter());
+            content.kind = if names_kind { content.kind } else { before.content.kind };
         }
     }
     let terms = Terms { message: hotfixes::IMPORT.into(), labels, ..Terms::default() };
-    let taken = apply_without_plan(app, by, (drafts, pieces), condition, terms).await?;
-    Ok(Transfer { keys, taken, unrecognized })
+    Ok(Transfer { unrecognized, ..apply_without_plan(app, by, guard, (drafts, pieces), condition, terms).await? })
+}
+
+/// Makes a change set whose plan nobody has seen, so `condition` decides about existing keys.
+pub(super) async fn apply_without_plan(
+    app: &App,
+    by: &Publisher,
+    guard: Guard,
+    (drafts, pieces): (Vec<Draft>, Vec<NumberedPiece>),
+    condition: Condition,
+    terms: Terms,
+) -> Result<Transfer> {
+    let mut transfer = Transfer { keys: drafts.iter().map(|draft| draft.key.clone()).collect(), ..Transfer::default() };
+    check_drafts(&drafts)?;
+    if !drafts.is_empty()
+        && let Outcome::Taken(taken) = commit(app, by, guard, (drafts, pieces), condition, Some(terms)).await?
+    {
+        transfer.taken = taken;
+    }
+    Ok(transfer)
+}
+
+/// A text of a file, and whether the file names its type. Otherwise it has the type that its name suggests.
+type File = (Publication, bool);
+
+fn file_of(key: Key, text: String, kind: Option<Kind>, details: Metadata) -> File {
+    (Publication { kind: kind.unwrap_or_else(|| Kind::of_file(key.data_id())), key, text, details }, kind.is_some())
 }
 
 /// The texts of a file, sentences about what it leaves out, and its namespaces.
-type Contents = (Vec<Publication>, Vec<String>, BTreeMap<String, LabelText>);
+type Contents = (Vec<File>, Vec<String>, BTreeMap<String, LabelText>);
 
-/// Returns the type of a configuration for which the file names none.
-type UsualKind<'a> = &'a dyn Fn(&Key) -> Kind;
-
-fn read_checked(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<Contents> {
-    let (publications, unrecognized) = read(namespace, bytes, usual_kind)?;
-    publications.iter().try_for_each(Publication::check)?;
+fn read_checked(namespace: &str, bytes: &[u8]) -> Result<Contents> {
+    let (publications, unrecognized) = read(namespace, bytes)?;
+    publications.iter().try_for_each(|(publication, _)| publication.check())?;
     Ok((publications, unrecognized, BTreeMap::new()))
 }
 
 /// A request can't leave its namespace out, so the public one stands for those that the dump names.
-fn read_dump(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<Contents> {
+fn read_dump(namespace: &str, bytes: &[u8]) -> Result<Contents> {
     let choice =
         Choice { namespace: (namespace != DEFAULT_NAMESPACE).then(|| namespace.to_owned()), ..Choice::default() };
     let source = import::of_files(vec![("the dump".into(), bytes.to_vec())], &choice)?;
     let mut publications = Vec::new();
     for wanted in source.texts {
         let key = wanted.key().map_err(|error| Error::Input(format!("{}: {error}", wanted.place)))?;
-        let kind = wanted.kind.unwrap_or_else(|| usual_kind(&key));
-        publications.push(Publication { key, text: wanted.text, kind, details: wanted.details.into_iter().collect() });
+        publications.push(file_of(key, wanted.text, wanted.kind, wanted.details.into_iter().collect()));
     }
     Ok((publications, source.remarks, source.labels))
 }
 
 /// Returns what an archive would publish in `namespace`, and the names of the files that are no configurations.
-fn read(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<(Vec<Publication>, Vec<String>)> {
+fn read(namespace: &str, bytes: &[u8]) -> Result<(Vec<File>, Vec<String>)> {
     let Archive { configurations, mut unrecognized } = archive::read(bytes, MAX_AT_ONCE)?;
     let mut publications = Vec::new();
     let mut named: HashSet<_> = configurations.iter().map(|one| (one.group.clone(), one.data_id.clone())).collect();
@@ -111,8 +145,7 @@ fn read(namespace: &str, bytes: &[u8], usual_kind: UsualKind<'_>) -> Result<(Vec
                 unrecognized.push(format!("Item differs from another only by blanks: {group}/{data_id}"));
             }
             Ok(key) if !text.trim().is_empty() => {
-                let kind = kind.unwrap_or_else(|| usual_kind(&key));
-                publications.push(Publication { key, text, kind, details: details.into_iter().collect() });
+                publications.push(file_of(key, text, kind, details.into_iter().collect()));
             }
             Ok(_) => unrecognized.push(format!("Item is blank: {group}/{data_id}")),
             Err(_) => unrecognized.push(format!("Item has an illegal name: {group}/{data_id}")),
@@ -167,7 +200,7 @@ fn write(
 fn try_import(contents: &[(&Key, &Content)], bytes: &[u8]) -> Result<()> {
     let Some((first, Content { text, .. })) = contents.first() else { return Ok(()) };
     let mut drafts = Vec::new();
-    for publication in read(first.namespace(), bytes, &|_| Kind::Text)?.0 {
+    for (publication, _) in read(first.namespace(), bytes)?.0 {
         publication.check().map_err(|error| Error::Input(format!("{}: {error}", publication.key)))?;
         // The size of a draft doesn't depend on its text.
         let Publication { key, kind, details, .. } = publication;

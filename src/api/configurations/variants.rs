@@ -6,14 +6,16 @@ use std::sync::Arc;
 
 use super::listen::Listening;
 use super::preview::Preview;
-use super::publish::{self, Publisher};
+use super::publish::{Publisher, expect_md5, expect_traits};
 use super::{change_sets, check_readable, keep, require};
+use crate::api::values::check;
 use crate::api::values::rights::{Exposure, refuse_lockouts};
-use crate::api::{Admitted, App};
+use crate::api::{Admitted, App, Guard, change_with};
 use crate::auth::access::Action;
 use crate::error::{Refusal, Result};
 use crate::model::configuration::variant::{BETA, Rule};
 use crate::model::configuration::{Condition, Configuration, ConfigurationChange, Content, Draft, Key, detail};
+use crate::model::guard::Expect;
 use crate::wire::change_set::Plan;
 
 /// Returns the variants of a key in the order in which their rules are tried, as far as this node knows.
@@ -58,15 +60,20 @@ pub(super) fn with_name(Draft { key, content }: Draft) -> Draft {
     Draft { key, content: Content { details, ..content } }
 }
 
-/// Removes a variant, so that its clients read another text. It is no error if there is none.
-pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str) -> Result<()> {
+/// Removes a variant if it fits `condition`, so that its clients read another text. It is no error if there is none.
+pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
-    refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, Some(name), None)]).await?;
-    by.run(app, ConfigurationChange::EndVariant(key, name.into(), by.signature(app))).await.map(drop)
+    change_with(app, || async {
+        let given = Vec::from_iter(expect_md5(&condition, &key, Some(name)));
+        let guard = Guard { given, read: vec![expect_traits(app, &key)] };
+        refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, Some(name), None)]).await?;
+        by.run(app, guard, ConfigurationChange::EndVariant(key.clone(), name.into(), by.signature(app))).await.map(drop)
+    })
+    .await
 }
 
-/// Returns `variant` with the type and the details that the `current` text has got since, if that changes it. The command
-/// `Promote` copies them from the variant, which would undo such changes.
+/// Returns `variant` with the type and the details that the `current` text has got since, if that changes it. A promotion
+/// copies them from the variant, which would undo such changes.
 fn updated(variant: &Configuration, current: Option<&Configuration>) -> Option<Content> {
     let current = current.filter(|current| current.modified.time_us > variant.modified.time_us)?;
     let content = keep::newer(&variant.content, &current.content);
@@ -96,21 +103,25 @@ pub(crate) fn plan_promotion(app: &App, admitted: &Admitted, key: &Key, name: &s
 pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
-    refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, None, Some(name))]).await?;
     let table = app.registry.configurations();
-    let mut by = by.clone();
-    let current = table.current(&key);
-    if let Some(content) = table.text(&key, Some(name)).and_then(|variant| updated(&variant, current.as_deref())) {
-        let text = content.text;
-        let seen = if condition == Condition::Overwrite { Condition::Md5(text.md5.hex()) } else { condition.clone() };
-        publish::commit(app, &by, vec![with_name(Draft { key: key.clone(), content })], Vec::new(), seen, None).await?;
-        // This publication has outdated the caller's guard. The promotion gets the key's new version instead, but only if
-        // nobody else has changed the variant's text or the current one meanwhile. Otherwise it is refused.
-        let version = table.version(&key);
-        let has_text = table.text(&key, Some(name)).is_some_and(|variant| variant.content.text == text);
-        if by.seen.is_some() && has_text && table.current(&key) == current {
-            by.seen = Some(version);
+    change_with(app, || async {
+        let mut guard = Guard::of_read([Expect::Version(key.clone(), table.version(&key))]);
+        refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, None, Some(name))]).await?;
+        let Some(variant) = table.text(&key, Some(name)) else {
+            // The command is refused, for the guard of its caller or else for the missing variant.
+            let promotion =
+                ConfigurationChange::Promote(key.clone(), name.into(), Condition::Overwrite, by.signature(app));
+            return by.run(app, guard, promotion).await.map(drop);
+        };
+        guard.given.extend(expect_md5(&condition, &key, Some(name)));
+        let updated = updated(&variant, table.current(&key).as_deref());
+        let draft = Draft { key: key.clone(), content: updated.unwrap_or_else(|| variant.content.clone()) };
+        // Another type has other rules for values.
+        if draft.content.kind != variant.content.kind && draft.content.has_references() {
+            let drafts = std::slice::from_ref(&draft);
+            guard.read.extend(check::approve(app, by, (drafts, &[]), &Condition::Overwrite).await?.read);
         }
-    }
-    by.run(app, ConfigurationChange::Promote(key, name.into(), condition, by.signature(app))).await.map(drop)
+        by.run(app, guard, ConfigurationChange::PromoteAs(draft, by.signature(app))).await.map(drop)
+    })
+    .await
 }

@@ -8,6 +8,7 @@ use super::meant::{Choice, exists, meant};
 use super::{Dialect, Request, address_of, checked_weight};
 use crate::error::{Error, Refusal, Result};
 use crate::model::command::{Command, Keys, Patch};
+use crate::model::guard::Expect;
 use crate::model::{Instance, InstanceKey};
 use crate::registry::Registry;
 use crate::wire::number;
@@ -163,6 +164,19 @@ impl Request {
             true => Found::Plain,
         };
         Ok((key, found))
+    }
+}
+
+/// Says whether an update has found its instance, if that is a persistent one. It has chosen `command` for that reason.
+pub(super) fn found_by(command: &Command) -> Option<Expect> {
+    match command {
+        Command::Patch(address, _) | Command::Amend(address, _) => {
+            Some(Expect::Instance(address.instance_key(false), true))
+        }
+        Command::Register(key, _) | Command::Replace(key, ..) if !key.ephemeral => {
+            Some(Expect::Instance(key.clone(), false))
+        }
+        _ => None,
     }
 }
 

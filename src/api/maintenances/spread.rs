@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +21,7 @@ use crate::error::Result;
 use crate::model::maintenance::Endpoint;
 use crate::model::{ServiceKey, is_app_name};
 use crate::push::Recipient;
-use crate::registry::Service;
+use crate::registry::{Service, Slot};
 use crate::wire::agent::ignores_empty_lists;
 use crate::wire::maintenance::Spread;
 
@@ -38,8 +39,10 @@ pub(crate) struct Progress {
     /// The subscribers from before the start that are not back. `None` stands for unknown ones.
     awaited: Vec<Option<IpAddr>>,
     /// The TTL of the member's answers by DNS, if it gives any for the service.
-    #[serde(default)]
     dns_ttl_s: Option<u32>,
+    /// Whether the member has the service, and no usable instance of it at another address. One of 0.8.0 doesn't say.
+    #[serde(default)]
+    lacks_others: bool,
 }
 
 impl Progress {
@@ -59,7 +62,11 @@ impl Progress {
         let ignoring = heedless.filter(|one| one.clusters.iter().any(&mut is_emptied)).cloned().collect();
         let (informed, lacking): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| one.has_list);
         let dns_ttl_s = dns::ttl_s(app, key);
-        Self { service: key.clone(), is_offered, informed: informed.len(), lacking, ignoring, awaited, dns_ttl_s }
+        let is_other = |slot: &Arc<Slot>| slot.is_usable() && !endpoint.covers(slot.ip(), slot.port());
+        // A member that isn't ready may lack instances, and sends its callers away.
+        let lacks_others = service.is_some_and(|service| !service.any(is_other)) && app.unready().is_none();
+        let informed = informed.len();
+        Self { service: key.clone(), is_offered, informed, lacking, ignoring, awaited, dns_ttl_s, lacks_others }
     }
 }
 
@@ -84,7 +91,8 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
     let own = app.members.own().address();
     let mut spread = Spread::default();
     for (member, progress) in survey.withdrawals {
-        let Progress { service: key, is_offered, informed, lacking, ignoring, awaited, dns_ttl_s } = progress;
+        let Progress { service: key, is_offered, informed, lacking, ignoring, awaited, dns_ttl_s, lacks_others } =
+            progress;
         spread.dns_ttl_s = spread.dns_ttl_s.max(dns_ttl_s);
         let service = name_of(&key);
         let node = if app.is_member() { format!("the member {member}") } else { "the node".to_owned() };
@@ -105,6 +113,9 @@ pub(crate) fn judge(app: &App, admitted: &Admitted, replies: Replies) -> Spread 
             Some(ip) => format!("{} has not subscribed to {service} again since {node} started", who("", ip)),
             None => format!("{node} has just started, and subscribers may be missing"),
         }));
+        if lacks_others {
+            spread.without_others.insert(service.clone());
+        }
         if is_offered {
             spread.behind.push(format!("{node} offers the address for {service}"));
             if *member == *own {

@@ -54,6 +54,7 @@ pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Ve
             overridden: is_hidden(namespace),
             time_ms: modified.map(|by| by.time_ms()),
             user: modified.and_then(|by| by.user.as_deref()).map(str::to_owned),
+            version: found.map_or(0, |(_, known)| known.value.version),
             used_by: users
                 .get(name)
                 .into_iter()

@@ -4,16 +4,17 @@ use std::sync::Arc;
 
 use super::check::Trial;
 use super::rights::{self, Exposure, Readers};
-use super::{is_tried_again, key_of, table};
+use super::{key_of, table};
 use crate::api::configurations::publish::{Checks, Promise, Publisher};
 use crate::api::configurations::{self, may, prune, require_access};
-use crate::api::{Admitted, App, current};
+use crate::api::{Admitted, App, Guard, change_with, current};
 use crate::auth::Area;
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Result};
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, SHARED, Value, ValueKey};
 use crate::model::configuration::{ConfigurationChange, Key, Signature};
+use crate::model::guard::Expect;
 use crate::model::plural::some_of;
 use crate::registry::{Configurations, Known, value_weight};
 use crate::wire::values::{OPEN_TO_ALL, Resealed, Set, Setting, WAS_PLAIN};
@@ -27,19 +28,21 @@ pub(crate) async fn set(app: &App, by: &Publisher, setting: &Setting) -> Result<
     if setting.secret && key.is_shared() {
         return Err(Error::Input("a shared value can't be secret; set the secret in each namespace".into()));
     }
-    let mut attempts = 0;
-    loop {
-        let result = try_to_set(app, by, &key, setting).await;
-        if !is_tried_again(&result, &mut attempts).await {
-            return result;
-        }
-    }
+    change_with(app, || try_to_set(app, by, &key, setting)).await
+}
+
+/// Returns the guard for a change of a value. This must be called before anything else about the value is read.
+async fn guard_of(app: &App, by: &Publisher, key: &ValueKey) -> Result<Guard> {
+    let (registry, changed) = (app.registry.clone(), key.clone());
+    let uses = configurations::work(app, by.peer, move || registry.configurations().version_of_uses(&changed)).await?;
+    let given = Vec::from_iter(by.seen.map(|seen| Expect::Value(key.clone(), seen)));
+    Ok(Guard { given, read: vec![Expect::Uses(key.clone(), uses)] })
 }
 
 async fn try_to_set(app: &App, by: &Publisher, key: &ValueKey, Setting { text, secret, .. }: &Setting) -> Result<Set> {
     current::require(app).await?;
     let _turn = app.values.turn.write().await;
-    let seen = table(app).version_around(key);
+    let guard = guard_of(app, by, key).await?;
     let old = table(app).value(key).map(|known| known.value);
     let is_secret = *secret || old.as_ref().is_some_and(|old| old.is_secret());
     rights::require_write(app, &by.admitted, key, is_secret)?;
@@ -54,7 +57,7 @@ async fn try_to_set(app: &App, by: &Publisher, key: &ValueKey, Setting { text, s
     let body = if is_secret { sealed(app, key, text)? } else { Body::Plain(text.as_str().into()) };
     if old.as_ref().is_none_or(|old| old.body != body) {
         let value = Arc::new(new_value(body, old.as_deref(), by.signature(app))?);
-        replace(app, by, key, Some(Known { value, text: Some(text.as_str().into()) }), seen).await?;
+        replace(app, by, key, Some(Known { value, text: Some(text.as_str().into()) }), guard).await?;
     }
     let mut users: Vec<Key> = table(app).users_of(key).into_iter().map(|(user, _)| user).collect();
     users.dedup();
@@ -89,7 +92,7 @@ fn sealed(app: &App, key: &ValueKey, text: &str) -> Result<Body> {
 }
 
 /// Stores or removes a value, if all its configurations can take that.
-async fn replace(app: &App, by: &Publisher, key: &ValueKey, new: Option<Known>, seen: u64) -> Result<()> {
+async fn replace(app: &App, by: &Publisher, key: &ValueKey, new: Option<Known>, guard: Guard) -> Result<()> {
     let (registry, changed, known, quota) = (app.registry.clone(), key.clone(), new.clone(), app.quota().bytes);
     let work = move || try_users(registry.configurations(), &changed, known.as_ref(), quota);
     let (growth, exposures) = configurations::work(app, by.peer, work)
@@ -97,17 +100,9 @@ async fn replace(app: &App, by: &Publisher, key: &ValueKey, new: Option<Known>, 
         .map_err(|(user, flaw)| Error::Input(format!("{}: {flaw}", shown(app, &by.admitted, &user))))?;
     let _promise = Promise::make(app, growth, 0)?;
     rights::refuse_lockouts(app, by, exposures).await?;
-    store(app, by, key, new.map(|known| known.value), seen).await?;
+    by.run(app, guard, ConfigurationChange::PutValue(key.clone(), new.map(|known| known.value))).await?;
     prune::make_room(app, growth).await;
     Ok(())
-}
-
-async fn store(app: &App, by: &Publisher, key: &ValueKey, value: Option<Arc<Value>>, seen: u64) -> Result<()> {
-    match by.run(app, ConfigurationChange::SetValue { key: key.clone(), value, seen }).await {
-        // Members of an earlier release are the cause, and no failure of this node.
-        Err(Error::Refused(why)) => Err(Error::Input(why)),
-        result => result.map(drop),
-    }
 }
 
 /// Fills the users of a value with its `new` text. Returns how much more of the quota all that takes, and who gets
@@ -154,19 +149,13 @@ fn shown(app: &App, admitted: &Admitted, key: &Key) -> String {
 /// there was such a value.
 pub(crate) async fn remove(app: &App, by: &Publisher, namespace: &str, name: &str) -> Result<bool> {
     let key = key_of(namespace, name)?;
-    let mut attempts = 0;
-    loop {
-        let result = try_to_remove(app, by, &key).await;
-        if !is_tried_again(&result, &mut attempts).await {
-            return result;
-        }
-    }
+    change_with(app, || try_to_remove(app, by, &key)).await
 }
 
 async fn try_to_remove(app: &App, by: &Publisher, key: &ValueKey) -> Result<bool> {
     current::require(app).await?;
     let _turn = app.values.turn.write().await;
-    let seen = table(app).version_around(key);
+    let guard = guard_of(app, by, key).await?;
     let old = table(app).value(key);
     let is_secret = old.as_ref().is_some_and(|old| old.value.is_secret());
     if old.is_none() && rights::may_know(app, &by.admitted, key.namespace(), key.name()) {
@@ -182,7 +171,7 @@ async fn try_to_remove(app: &App, by: &Publisher, key: &ValueKey) -> Result<bool
         let remedy = if has_successor { ", or use --force or force=true to give them the shared value" } else { "" };
         return Err(Error::Input(format!("{name} is in use by {users}; remove these references first{remedy}")));
     }
-    replace(app, by, key, None, seen).await.map(|()| old.is_some())
+    replace(app, by, key, None, guard).await.map(|()| old.is_some())
 }
 
 /// Encrypts all secrets with the first key. Applications notice nothing. Only an admin may do that.
@@ -230,15 +219,14 @@ async fn put(
     key: &ValueKey,
     make: impl Fn(Option<Known>) -> Result<Option<Value>>,
 ) -> Result<()> {
-    let mut attempts = 0;
-    loop {
+    change_with(app, || async {
         current::require(app).await?;
         let _turn = app.values.turn.write().await;
-        let seen = table(app).version_around(key);
-        let Some(value) = make(table(app).value(key))? else { return Ok(()) };
-        let result = store(app, by, key, Some(Arc::new(value)), seen).await;
-        if !is_tried_again(&result, &mut attempts).await {
-            return result;
-        }
-    }
+        let present = table(app).value(key);
+        let guard =
+            Guard::of_read([Expect::Value(key.clone(), present.as_ref().map_or(0, |known| known.value.version))]);
+        let Some(value) = make(present)? else { return Ok(()) };
+        by.run(app, guard, ConfigurationChange::PutValue(key.clone(), Some(Arc::new(value)))).await.map(drop)
+    })
+    .await
 }

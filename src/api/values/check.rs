@@ -1,17 +1,19 @@
 //! Checks the references of texts before they are published.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use tokio::sync::RwLockReadGuard;
 
 use super::rights::{self, Exposure, Readers};
 use super::{filling, table};
-use crate::api::configurations::publish::{Checks, Publication, Publisher};
+use crate::api::configurations::publish::{Checks, Publication, Publisher, expect_current};
 use crate::api::{App, configurations, current};
 use crate::error::{Error, Result};
 use crate::model::configuration::reference::{self, Flaw, Template};
+use crate::model::configuration::value::{SHARED, ValueKey};
 use crate::model::configuration::{Condition, Draft, Key, Kind, NumberedPiece, Piece, TextId, variant};
+use crate::model::guard::Expect;
 use crate::registry::{Changed, Configurations, Used, Visible};
 use crate::wire::{references, syntax};
 
@@ -59,8 +61,8 @@ impl Trial {
 
 /// The proof that the references of a publication have been checked.
 pub(in crate::api) struct Approval<'a> {
-    /// The version of the values that it was checked against.
-    pub(in crate::api) version: u64,
+    /// What it was checked against.
+    pub(in crate::api) read: Vec<Expect>,
     /// How much more of the quota the filled texts will take, in bytes.
     pub(in crate::api) growth: usize,
     _turn: RwLockReadGuard<'a, ()>,
@@ -75,32 +77,52 @@ pub(in crate::api) async fn approve<'a>(
 ) -> Result<Approval<'a>> {
     current::require(app).await?;
     let turn = app.values.turn.read().await;
-    let referring = drafts.iter().filter(|draft| draft.content.has_references());
-    let version = table(app).version_for(drafts);
     let spares_existing = matches!(condition, Condition::Skip | Condition::Abort);
-    let is_published =
-        |draft: &&Draft| !spares_existing || table(app).text(&draft.key, draft.content.variant()).is_none();
-    let drafts: Vec<Draft> = referring.filter(is_published).cloned().collect();
+    let mut read = Vec::new();
+    let mut published = Vec::new();
+    for draft in drafts.iter().filter(|draft| draft.content.has_references()) {
+        let Draft { key, content } = draft;
+        let current = table(app).current(key);
+        let is_spared = spares_existing && current.is_some();
+        // A variant may get its type from the current text.
+        if is_spared || content.variant().is_some() {
+            read.push(expect_current(key, current.as_deref()));
+        }
+        if !is_spared {
+            published.push(draft.clone());
+        }
+    }
     let mut carried: HashMap<TextId, Vec<Piece>> = HashMap::new();
     pieces.iter().for_each(|(id, _, piece)| carried.entry(*id).or_default().push(piece.clone()));
     let (registry, checks, quota) = (app.registry.clone(), by.checks, app.quota().bytes);
-    let work = move || try_all(registry.configurations(), drafts, &carried, checks, quota);
-    let (growth, exposures) = configurations::work(app, by.peer, work).await??;
+    let work = move || try_all(registry.configurations(), published, &carried, checks, quota);
+    let Trials { growth, exposures, versions } = configurations::work(app, by.peer, work).await??;
     rights::refuse_lockouts(app, by, exposures).await?;
-    Ok(Approval { version, growth, _turn: turn })
+    read.extend(versions.into_iter().map(|(key, version)| Expect::Value(key, version)));
+    Ok(Approval { read, growth, _turn: turn })
 }
 
-/// Returns the growth of the filled texts, and who gets their secrets. It stops as soon as that is above the `quota`.
+/// What would become of several sources.
+struct Trials {
+    /// How much more of the quota their filled texts take, in bytes.
+    growth: usize,
+    exposures: Vec<Exposure>,
+    /// The values that they were filled with, and with 0 those that were looked for in vain.
+    versions: BTreeMap<ValueKey, u64>,
+}
+
+/// Fills all `drafts`, but stops as soon as their growth is above the `quota`.
 fn try_all(
     table: &Configurations,
     drafts: Vec<Draft>,
     carried: &HashMap<TextId, Vec<Piece>>,
     checks: Checks,
     quota: usize,
-) -> Result<(usize, Vec<Exposure>)> {
+) -> Result<Trials> {
     let mut taken = 0;
     let mut freed = 0;
     let mut exposures = Vec::new();
+    let mut versions = BTreeMap::new();
     for draft in drafts {
         let (key, text) = (&draft.key, &draft.content.text);
         let unpacked = carried.get(&text.id).and_then(|pieces| String::from_utf8(text.unpack(pieces)?).ok());
@@ -110,6 +132,16 @@ fn try_all(
             Ok(bytes) => taken += bytes,
             Err(_) if checks == Checks::Preload => {}
             Err(flaw) => return Err(refusal(key, flaw)),
+        }
+        for (name, found) in trial.template.names.iter().zip(&trial.used) {
+            for key in [key.namespace(), SHARED].map(|namespace| ValueKey::new(namespace, name)) {
+                let used = found.as_ref().filter(|(used, _)| *used == key);
+                // If a value changes between two drafts, its first version fails the guard.
+                versions.entry(key).or_insert(used.map_or(0, |(_, known)| known.value.version));
+                if used.is_some() {
+                    break;
+                }
+            }
         }
         let replaced =
             table.filled_of(key).into_iter().find(|old| old.source.content.variant() == draft.content.variant());
@@ -121,7 +153,7 @@ fn try_all(
             if draft.content.variant().is_some() { Readers::ByRule(draft.content) } else { Readers::Of(None) };
         exposures.push(Exposure { key: draft.key, readers, secrets: trial.secrets() });
     }
-    Ok((taken.saturating_sub(freed), exposures))
+    Ok(Trials { growth: taken.saturating_sub(freed), exposures, versions })
 }
 
 fn refusal(key: &Key, flaw: &Flaw) -> Error {

@@ -5,7 +5,7 @@ use super::flags::{ConfigsFlags, NameFlags, WaitFlags};
 use super::screen::Screen;
 use super::server::Server;
 use super::{carry_out, name};
-use crate::cli::remote::{self, Remote};
+use crate::cli::remote::Remote;
 use crate::cli::terminal;
 use crate::error::{Error, Result};
 use crate::model::verdict::Verdict;
@@ -13,12 +13,7 @@ use crate::wire::change_set::Version;
 use crate::wire::inventory::Name;
 
 fn versions(remote: &Remote, asked: &Name) -> Result<Vec<Version>> {
-    match remote.client.get(&remote::target("/v1/cs/history/versions", &name::params(asked, &[])))? {
-        Ok(reply) if reply.is_missing() => {
-            Err(Error::Refused(format!("{} lists no versions, which needs nacre 0.8 or later", remote.client.place())))
-        }
-        reply => remote.read(reply),
-    }
+    remote.get("/v1/cs/history/versions", &name::params(asked, &[]))
 }
 
 /// The verdict is bad if the configuration has neither a content nor a history.

@@ -15,7 +15,7 @@ use crate::client::namespaces::Namespaces;
 use crate::client::reader;
 use crate::client::{Client, Login, Reply};
 use crate::error::{Error, Result};
-use crate::wire::change_set::{Audience, Listed, Plan, Request, WRONG_JSON};
+use crate::wire::change_set::{Audience, Listed, Plan, Request};
 use crate::wire::json;
 use crate::wire::source::{Choice, Source, patterns};
 
@@ -107,14 +107,12 @@ impl Server {
         Ok(all)
     }
 
-    /// Asks for the plan. If the server is too old for all of the `request`, that is reduced to what it can do.
-    pub(super) fn plan(&self, request: &mut Request) -> Result<Plan> {
+    pub(super) fn plan(&self, request: &Request) -> Result<Plan> {
         let body = json::to_vec(request);
         let is_large = body.len() > USUAL_BODY_BYTES;
         match self.client.post_json("/v1/cs/plan", body) {
             // The server doesn't read the rest of a body that it refuses.
             Err(Fault::Closed) if is_large => Err(self.too_large()),
-            Ok(reply) if is_too_old(&reply) && request.reduce_for_earlier_release() => self.plan(request),
             reply => self.read(reply),
         }
     }
@@ -163,6 +161,7 @@ impl Server {
         // The namespace in a pattern is that of the target, which this server may not be.
         let only = chosen.only.iter().map(|pattern| patterns::split(pattern).1.to_owned()).collect();
         let choice = Choice { namespace: Some(namespace.to_owned()), only, ..Choice::default() }.checked()?;
+        // A server of 0.8.0 only names the keys of applications if it is asked for their origins.
         let mut source: Source = match self.post("/v1/cs/source?origins=true&past=true", &choice) {
             Ok(reply) if lacks_route(&reply) => migrate::read_namespace(&self.url, self.login.clone(), &choice),
             reply => self.read(reply),
@@ -183,10 +182,7 @@ impl Server {
         }
         Err(match reply.status() {
             _ if lacks_route(&reply) => Error::Refused(format!(
-                "{place} has no change sets; check the path in the URL, and that it is nacre 0.2 or later"
-            )),
-            _ if is_too_old(&reply) => Error::Refused(format!(
-                "{place} is too old for this source: .gitignore, `ignore` and `check: false` need nacre 0.3 or later"
+                "{place} has no change sets; check the path in the URL, and that it is nacre 0.8 or later"
             )),
             400 => Error::Input(reply.reason()),
             401 | 403 if self.client.user().is_none() => {
@@ -205,8 +201,4 @@ impl Server {
 
 fn lacks_route(reply: &Reply) -> bool {
     reply.is_missing() || reply.status() == 501
-}
-
-fn is_too_old(reply: &Reply) -> bool {
-    reply.status() == 400 && reply.reason().starts_with(WRONG_JSON)
 }

@@ -50,9 +50,8 @@ pub(crate) fn check(members: &Members, path: &str, headers: &HeaderMap) -> Resul
     // For the few headers of a client, comparing their names is cheaper than hashing this one.
     let name = headers.keys().find(|name| **name == REQUEST_SOURCE);
     let Some(source) = name.and_then(|name| headers.get(name)) else { return Ok(()) };
-    // No outdated member knows the header. An upgraded one is heard at once, and any member's report says what it is.
-    let may_be_outdated = !headers.contains_key(HEADER) && !path.ends_with(super::request::REPORT);
-    if may_be_outdated && source.to_str().is_ok_and(|source| members.is_outdated(source)) {
+    // An outdated member may still report, because that is how it says that it has been upgraded.
+    if !path.ends_with(super::request::REPORT) && source.to_str().is_ok_and(|source| members.is_outdated(source)) {
         return Err(Rebuff::Outdated);
     }
     let is_of_nacre = headers.contains_key(HEADER) || path.ends_with(super::request::SYNC);

@@ -39,16 +39,12 @@ fn permission(role: &str, resource: &str, action: &str) -> SettingKey {
     SettingKey::Permission { role: role.into(), resource: resource.into(), action: action.into() }
 }
 
-fn is_granted(settings: &Settings, role: &str) -> bool {
-    settings.roles().iter().any(|(known, _)| **known == *role)
-}
-
 fn user_row(user: &str, hash: &PasswordHash, created: u64) -> Row {
     put(SettingKey::User(user.into()), Setting::User(User { password_hash: hash.0.clone(), created }))
 }
 
 fn first_admin(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<Resolved> {
-    if is_granted(settings, ADMIN_ROLE) {
+    if settings.is_granted(ADMIN_ROLE) {
         return Ok(Resolved::nothing());
     }
     let number = settings.next_number();
@@ -121,7 +117,7 @@ fn revocations(settings: &Settings, role: &str, user: Option<&str>) -> Vec<Row> 
 }
 
 fn permit(settings: &Settings, role: &str, resource: &str, action: &str) -> Result<Resolved> {
-    if !is_granted(settings, role) {
+    if !settings.is_granted(role) {
         return Err(Error::Input(format!("role {role} not found!")));
     }
     let key = permission(role, resource, action);

@@ -4,10 +4,11 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::{Resolved, Visible, label};
+use super::{Resolved, label};
 use crate::error::{Refusal, Result};
 use crate::model::Row;
 use crate::model::command::Outcome;
+use crate::model::configuration::value::{Value, ValueKey};
 use crate::model::configuration::variant::MAX_VARIANTS;
 use crate::model::configuration::{
     ChangeSet, Condition, Configuration, ConfigurationChange, Content, Draft, Key, NumberedPiece, Operation, Record,
@@ -38,16 +39,8 @@ impl Act<'_> {
     }
 }
 
-pub(super) fn resolve(visible: Visible<'_>, change: &ConfigurationChange) -> Result<Resolved> {
-    let registry = visible.registry;
+pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Result<Resolved> {
     let table = registry.configurations();
-    // An entry of the Raft log creates a missing key whatever it expects, as it does on a member of 0.7.0.
-    if let ConfigurationChange::Publish { drafts, condition, .. } | ConfigurationChange::Apply { drafts, condition, .. } =
-        change
-        && !visible.only_agreed
-    {
-        table.require_expected(drafts, condition)?;
-    }
     match change {
         ConfigurationChange::Store(pieces) => Resolved::rows(missing(table, pieces).map(piece_row).collect()),
         ConfigurationChange::Publish { pieces, drafts, condition, by } => {
@@ -65,30 +58,62 @@ pub(super) fn resolve(visible: Visible<'_>, change: &ConfigurationChange) -> Res
             let old = table.text(key, Some(name));
             Resolved::rows(old.iter().flat_map(|old| end(key, old, next_number(table, key, by), by)).collect())
         }
-        ConfigurationChange::Promote(key, name, condition, by) => promote(table, key, name, condition, by),
+        ConfigurationChange::Promote(key, name, condition, by) => promote(table, key, name, None, condition, by),
         ConfigurationChange::EndDoubt => drop_record(table, RecordKey::Doubt),
         ConfigurationChange::Prune { up_to, unused } => {
             removals(table.pruned(&table.oldest(*up_to, PRUNED_AT_ONCE), unused))
         }
         ConfigurationChange::Trim(entries) => removals(table.pruned(entries, &[])),
+        ConfigurationChange::PutValue(key, value) => put_value(table, key, value),
+        ConfigurationChange::PromoteAs(Draft { key, content }, by) => {
+            promote(table, key, content.variant().unwrap_or_default(), Some(content), &Condition::Overwrite, by)
+        }
+        ConfigurationChange::Restore { drafts, by, terms } => restore(registry, drafts, by, terms),
+        // The other commands bring their guards in the forms of format level 6.
         ConfigurationChange::SetValue { key, value, seen } if table.version_around(key) == *seen => {
-            let key = RecordKey::Value(key.clone());
-            match value.clone() {
-                Some(value) => Resolved::rows(vec![Row::Configuration(key, Some(Record::Value(value)))]),
-                None => drop_record(table, key),
-            }
+            put_value(table, key, value)
         }
         ConfigurationChange::Checked(seen, change) if table.version_for(change.drafts()) == *seen => {
-            resolve(visible, change)
+            resolve(registry, change)
         }
         ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => {
             Err(Refusal::OutdatedValues.about(""))
         }
         ConfigurationChange::Guarded(seen, change) => {
-            change.keys().into_iter().try_for_each(|key| table.require_version(key, *seen))?;
-            resolve(visible, change)
+            match change.keys().iter().find(|key| table.version(key) != *seen) {
+                Some(key) => Err(Refusal::OutdatedPlan.about(&format!("{key} has changed"))),
+                None => resolve(registry, change),
+            }
         }
     }
+}
+
+fn put_value(table: &Configurations, key: &ValueKey, value: &Option<Arc<Value>>) -> Result<Resolved> {
+    let key = RecordKey::Value(key.clone());
+    match value.clone() {
+        Some(value) => Resolved::rows(vec![Row::Configuration(key, Some(Record::Value(value)))]),
+        None => drop_record(table, key),
+    }
+}
+
+/// The texts get consecutive numbers in the history. The variants are stored first, so their readers never get the current
+/// text.
+fn restore(registry: &Registry, drafts: &[Draft], by: &Signature, terms: &Terms) -> Result<Resolved> {
+    let table = registry.configurations();
+    let mut all = Resolved::nothing();
+    for (offset, draft) in drafts.iter().enumerate().rev() {
+        let one = std::slice::from_ref(draft);
+        if draft.content.variant().is_none() {
+            let current = apply(registry, &[], one, &Condition::Overwrite, by, terms)?;
+            all.steps.extend(current.steps);
+            all.outcome = current.outcome;
+        } else {
+            let act = Act { by, revision: Some(next_number(table, &draft.key, by) + offset as u64) };
+            let (rows, _) = publish(table, &[], one, &Condition::Overwrite, act)?;
+            all.steps.extend(Resolved::rows(rows)?.steps);
+        }
+    }
+    Ok(all)
 }
 
 fn removals(keys: Vec<RecordKey>) -> Result<Resolved> {
@@ -272,7 +297,15 @@ fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> Vec<Row> {
 }
 
 /// The current text is replaced before the variant goes, so the readers of the variant never get the older text.
-fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition, by: &Signature) -> Result<Resolved> {
+/// It counts as having the `updated` content, if there is one.
+fn promote(
+    table: &Configurations,
+    key: &Key,
+    name: &str,
+    updated: Option<&Content>,
+    condition: &Condition,
+    by: &Signature,
+) -> Result<Resolved> {
     let variant = table.text(key, Some(name)).ok_or_else(|| Refusal::UnknownVariant.about(name))?;
     if matches!(condition, Condition::Md5(md5) if !variant.content.text.md5.is(md5)) {
         return Err(Refusal::Conflict.about(""));
@@ -281,7 +314,7 @@ fn promote(table: &Configurations, key: &Key, name: &str, condition: &Condition,
         return Err(Refusal::MissingPiece.about(""));
     }
     let old = table.current(key);
-    let content = variant.content.promoted(old.as_ref().map(|old| &old.content));
+    let content = updated.unwrap_or(&variant.content).promoted(old.as_ref().map(|old| &old.content));
     let number = next_number(table, key, by);
     let mut rows = pointers(key, content, old.as_deref(), number, by);
     rows.extend(end(key, &variant, number + 1, by));

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use super::Resolved;
 use crate::error::Result;
-use crate::model::Row;
 use crate::model::command::Outcome;
 use crate::model::configuration::Signature;
 use crate::model::maintenance::{Endpoint, Maintenance, MaintenanceChange, MaintenanceKey, Target, Verb};
+use crate::model::{Row, ServiceKey};
 use crate::registry::Maintenances;
 
 pub(super) fn change(all: &Maintenances, change: &MaintenanceChange) -> Result<Resolved> {
     let MaintenanceChange { endpoint, verb, targets } = change;
-    if targets.iter().any(|target| has_lost_others(all, target)) {
+    if targets.iter().any(|Target { service, others, .. }| !others.is_empty() && !has_spare(all, service, others)) {
         return Ok(Resolved { outcome: Ok(Outcome::Outdated(Vec::new())), ..Resolved::nothing() });
     }
     let mut rows = Vec::new();
@@ -27,10 +27,9 @@ pub(super) fn change(all: &Maintenances, change: &MaintenanceChange) -> Result<R
     Resolved::rows(rows)
 }
 
-fn has_lost_others(all: &Maintenances, Target { service, others, .. }: &Target) -> bool {
-    let is_covered =
-        |other: &Endpoint| other.port.is_some_and(|port| all.covering(service, &other.host, port).is_some());
-    !others.is_empty() && others.iter().all(is_covered)
+/// Whether at least one of the `others` is under no maintenance.
+pub(super) fn has_spare(all: &Maintenances, service: &ServiceKey, others: &[Endpoint]) -> bool {
+    others.iter().any(|other| other.port.is_none_or(|port| all.covering(service, &other.host, port).is_none()))
 }
 
 /// A maintenance that is begun again keeps its author and its date.

@@ -49,12 +49,7 @@ pub(super) fn delete(visible: Visible<'_>, key: &ServiceKey, asked: Option<Stamp
         instance.connected_client().is_none() && asked.map_or(!visible.only_agreed, |at| instance.version.stamp < at)
     };
     match visible.registry.find_service(key) {
-        Some(service) => {
-            if !visible.only_agreed {
-                service.refuse_persistent()?;
-            }
-            Resolved::rows(removals(&service, goes))
-        }
+        Some(service) => Resolved::rows(removals(&service, goes)),
         None => {
             visible.refuse_missing(Refusal::NoServiceToDelete.about(&key.name))?;
             Ok(Resolved::nothing())

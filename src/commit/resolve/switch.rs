@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::{Resolved, Step};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::Row;
 use crate::model::command::{PushLanguage, Switch, SwitchChange};
 use crate::model::settings::{Setting, SettingKey, Switches};
@@ -14,7 +14,7 @@ use crate::registry::Registry;
 /// any switch undoes it.
 pub(super) fn change(registry: &Registry, change: &SwitchChange) -> Result<Resolved> {
     let mut switches = (*registry.settings().stored_switches()).clone();
-    set(&mut switches, change.switch.clone());
+    set(&mut switches, change.switch.clone())?;
     let row = Row::Setting(SettingKey::Switches, Some(Arc::new(Setting::Switches(Box::new(switches.clone())))));
     let stored = Resolved::rows(vec![row])?;
     if change.debug {
@@ -23,7 +23,7 @@ pub(super) fn change(registry: &Registry, change: &SwitchChange) -> Result<Resol
     Ok(stored)
 }
 
-fn set(switches: &mut Switches, switch: Switch) {
+fn set(switches: &mut Switches, switch: Switch) -> Result<()> {
     match switch {
         Switch::All(all) => set_all(switches, *all),
         Switch::DistroThreshold(value) => switches.distro_threshold = value,
@@ -55,7 +55,9 @@ fn set(switches: &mut Switches, switch: Switch) {
         Switch::DistroServerExpiredMillis(value) => switches.distro_server_expired_millis = value,
         Switch::LightBeatEnabled(on) => switches.light_beat_enabled = on,
         Switch::AutoChangeHealthCheckEnabled(on) => switches.auto_change_health_check_enabled = on,
+        Switch::Named(name, json) => *switches = switches.with(&name, &json).map_err(Error::Input)?,
     }
+    Ok(())
 }
 
 /// Replaces all switches except `enable_standalone`, `name` and `checksum`, which can't be changed.

@@ -167,7 +167,7 @@ fn a_recent_pulse_outweighs_the_expiry_on_a_third_member() {
         let mut members = Members::new();
         members.1 += 200_000;
         members.run(1, Command::Expire { key: key_at("a"), last_beat_ms: 0 });
-        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(None), members.1 - ago_ms);
+        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(Vec::new()), members.1 - ago_ms);
         members.send(1, 2);
         assert_eq!(members.0[2].find(&key_at("a")).is_some(), stays);
     }
@@ -179,7 +179,7 @@ fn the_last_pulse_of_a_silent_member_outweighs_the_bad_health_on_a_third_one() {
         let mut members = Members::new();
         members.1 += 200_000;
         members.run(1, Command::TurnUnhealthy { key: key_at("a"), last_beat_ms: 0 });
-        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(None), members.1 - ago_ms);
+        members.0[2].note_pulse(HOLDER as u32, PulseResult::Working(Vec::new()), members.1 - ago_ms);
         members.0[2].note_pulse(HOLDER as u32, PulseResult::Silent, members.1);
         members.send(1, 2);
         assert_eq!(members.0[2].fact(&key_at("a")).unwrap().healthy, stays_healthy);

@@ -21,7 +21,7 @@ fn status(answer: &str) -> GroupStatus {
     let members: Vec<String> = (&ids(list) | &ids(node)).iter().map(Id::to_string).collect();
     GroupStatus {
         id,
-        address: Some(node.to_owned()),
+        address: node.to_owned(),
         lineage: Lineage(if list.contains('r') { vec![7, 8] } else { vec![7] }),
         last: Some(Position::new(CommittedLeaderId::new(1, 1), 1)),
         peers: members.clone(),

@@ -7,6 +7,8 @@ const { namespaceId, name, kind, text } = form.elements, saveLabel = button.text
 
 /** Whether the user has seen which listeners the change locks out. */
 let isForced = false;
+/** The row for which the dialog was opened, with the version of the text that the user sees. */
+let shown = {};
 
 function force(isOn) {
   isForced = isOn;
@@ -18,6 +20,7 @@ document.addEventListener("click", async ({ target }) => {
   const opener = target.closest("[data-opens=value]");
   if (!opener) return;
   const row = JSON.parse(opener.dataset.sets ?? "{}");
+  shown = row;
   name.value = row.name ?? "";
   name.readOnly = Boolean(row.name);
   kind.value = row.kind && row.kind !== "missing" ? row.kind : "plain";
@@ -27,7 +30,9 @@ document.addEventListener("click", async ({ target }) => {
   text.disabled = button.disabled = true;
   try {
     const all = JSON.parse(await call(`GET ${VALUES}?${new URLSearchParams({ namespaceId: namespaceId.value })}`));
-    text.value = all.find((one) => one.name === row.name && one.kind === row.kind)?.text ?? "";
+    const found = all.find((one) => one.name === row.name && one.kind === row.kind);
+    text.value = found?.text ?? "";
+    row.seen = found?.version ?? 0;
   } catch (fault) {
     refuse(form, fault);
   }
@@ -43,9 +48,11 @@ senders.value = async () => {
     namespaceId: kind.value === "shared" ? "*" : namespaceId.value,
     name: name.value, text: text.value, secret: kind.value === "secret", force: isForced,
   };
+  // The version 0 expects no value, so a new one replaces none.
+  const seen = setting.namespaceId === shown.namespaceId ? shown.seen : 0;
   let answer;
   try {
-    answer = await call(`POST ${VALUES}`, "", { headers: { "Content-Type": "application/json" }, body: JSON.stringify(setting) });
+    answer = await call(`POST ${VALUES}`, `seen=${seen}`, { headers: { "Content-Type": "application/json" }, body: JSON.stringify(setting) });
   } catch (fault) {
     force(fault.reason?.includes("force=true") ?? false);
     throw fault;

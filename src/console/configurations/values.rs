@@ -61,7 +61,8 @@ fn row(view: &View, one: &Listed) -> Markup {
     let may_change = may_set(view, namespace, (one.kind == State::Secret).then_some(&*one.name));
     let kind = serde_json::to_value(one.kind).unwrap_or_default();
     let kind = kind.as_str().unwrap_or_default();
-    let fills = field_values([("name", &*one.name), ("namespaceId", namespace), ("kind", kind)]);
+    let seen = one.version.to_string();
+    let fills = field_values([("name", &*one.name), ("namespaceId", namespace), ("kind", kind), ("seen", &seen)]);
     let text = one.text.as_deref().unwrap_or_default();
     html! {
         tr id={ "value-" (kind) "-" (one.name) } {
@@ -132,7 +133,7 @@ fn dialogs(view: &View) -> Markup {
         (field(own.value_kind, kinds, ""))
         (field(own.value_text, text, own.value_effect))
     };
-    let delete = html! { (hidden([("namespaceId", ""), ("name", "")])) p { (own.delete_value_effect) } };
+    let delete = html! { (hidden([("namespaceId", ""), ("name", ""), ("seen", "")])) p { (own.delete_value_effect) } };
     let title = html! { (words.delete) " " output name="name" {} };
     html! {
         (Dialog::new("value", html! { (own.set_value) }, "POST v1/cs/values", set, words.save).draw(view))

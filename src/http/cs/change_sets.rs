@@ -45,15 +45,12 @@ pub(in crate::http) fn list(call: &Call<'_>) -> Result<Step> {
 }
 
 /// Handles `POST /v1/cs/source`: answers with the chosen texts of a namespace, in the form in which a plan takes them.
-/// Only with `origins=true` it names the keys of applications, and only with `past=true` it has earlier values, because
-/// earlier releases refuse such an answer.
+/// With `past=true`, it also has their earlier values.
 pub(in crate::http) fn source(call: &Call<'_>) -> Result<Step> {
-    let (request, has_origins) = (call.body.clone(), super::has(call, "origins", "true"));
+    let request = call.body.clone();
     let with_past = super::has(call, "past", "true");
     slowly(call, move |app, admitted| {
-        let mut source = change_sets::source(app, admitted, change_sets::parse(&request)?, with_past)?;
-        source.of_applications.retain(|_| has_origins);
-        private_json(print(&source)?)
+        private_json(print(&change_sets::source(app, admitted, change_sets::parse(&request)?, with_past)?)?)
     })
 }
 

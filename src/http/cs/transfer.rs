@@ -7,9 +7,9 @@ use serde_json::{Map, Value, json};
 
 use super::search::{query, slowly};
 use super::{has, number, publisher, wait};
-use crate::api::configurations::publish;
 use crate::api::configurations::search::{self, Query};
 use crate::api::configurations::transfer::{self, Transfer};
+use crate::api::configurations::{copies, publish};
 use crate::api::namespaces;
 use crate::auth::access::Action;
 use crate::error::{Error, Refusal, Result};
@@ -88,10 +88,13 @@ pub(in crate::http) fn export_chosen(
 pub(in crate::http) fn remove_by_ids(call: &Call<'_>, answer: Reply) -> Result<Step> {
     let (ids, by) = (ids(call)?.ok_or_else(|| missing("ids", "List"))?, publisher(call)?);
     let only = aim::named(call)?;
+    let condition = super::condition(call)?;
     slowly(call, move |app, admitted| {
         let found = search::by_ids(app, admitted, Action::Write, only.as_deref(), ids.into_iter())?;
         let (app, keys) = (app.clone(), found.into_values().map(|(key, _)| key).collect());
-        Ok(Step::Wait(Box::pin(async move { publish::remove(&app, &by, keys).await.map(|()| Step::Answer(answer)) })))
+        Ok(Step::Wait(Box::pin(async move {
+            publish::remove(&app, &by, keys, condition).await.map(|()| Step::Answer(answer))
+        })))
     })
 }
 
@@ -146,7 +149,7 @@ pub(super) fn clone(call: &Call<'_>) -> Result<Step> {
 
 /// Copies the configurations that the body names into a namespace.
 pub(in crate::http) fn clone_in(call: &Call<'_>, form: Form) -> Result<Step> {
-    let (condition, by) = (policy(call)?, publisher(call)?);
+    let condition = policy(call)?;
     call.present(form.target)?;
     let originals = configuration::originals(call.body)?;
     if originals.is_empty() {
@@ -154,16 +157,8 @@ pub(in crate::http) fn clone_in(call: &Call<'_>, form: Form) -> Result<Step> {
     }
     let Some(namespace) = target(call, form.target) else { return no_namespace(call, form) };
     let source = if call.route.is_console_api { call.params.given("namespaceId").map(str::to_owned) } else { None };
-    slowly(call, move |app, admitted| {
-        let (app, copies) = (app.clone(), publish::copies(app, admitted, source.as_deref(), &namespace, &originals)?);
-        let keys: Vec<Key> = copies.iter().map(|copy| copy.key.clone()).collect();
-        if keys.is_empty() {
-            return refuse(form.no_data);
-        }
-        Ok(Step::Wait(Box::pin(async move {
-            let taken = publish::clone(&app, &by, copies, condition.clone()).await?;
-            report(&Transfer { keys, taken, unrecognized: Vec::new() }, &condition, form)
-        })))
+    wait(call, |app, by| async move {
+        report(&copies::publish(&app, &by, (source, namespace), originals, condition.clone()).await?, &condition, form)
     })
 }
 

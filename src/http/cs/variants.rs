@@ -36,7 +36,10 @@ pub(in crate::http) fn publish(call: &Call<'_>) -> Result<Step> {
 /// Handles `DELETE /v1/cs/variants`: ends the variant `grayName`.
 pub(in crate::http) fn end(call: &Call<'_>) -> Result<Step> {
     let (key, name) = (key(call)?, call.present(detail::VARIANT)?.to_owned());
-    wait(call, |app, by| async move { variants::end(&app, &by, key, &name).await.and_then(|()| Step::json("true")) })
+    let condition = condition(call)?;
+    wait(call, |app, by| async move {
+        variants::end(&app, &by, key, &name, condition).await.and_then(|()| Step::json("true"))
+    })
 }
 
 /// Handles `GET /v1/cs/variants/promote`: answers with the plan of [`promote`].

@@ -8,11 +8,12 @@ pub(crate) use list::{list, names, subscribers};
 pub(crate) use status::{checksum, status};
 
 use super::argument;
-use crate::api::services::{self, NamedSettings};
+use crate::api::services;
 use crate::error::{Error, Refusal, Result};
 use crate::http::call::{Call, RequestedService, Step};
 use crate::http::change::ok;
 use crate::http::percent::unescape;
+use crate::model::command::NamedSettings;
 use crate::model::{Selector, ServiceSettings};
 use crate::wire::{metadata, number, selector, service as shape};
 

@@ -53,6 +53,7 @@ impl Failure {
     pub(crate) fn of(error: &Error, usual: Failure) -> Self {
         Refusal::of(error).map_or(usual, |refusal| match refusal {
             Refusal::MissingRight | Refusal::ByKit | Refusal::NoMaintenance | Refusal::LastInstance => usual,
+            Refusal::Overtaken | Refusal::Level => usual,
             Refusal::Weight => Failure::Weight,
             Refusal::Conflict | Refusal::OutdatedPlan | Refusal::OutdatedValues => Failure::Conflict,
             Refusal::MissingPiece => Failure::Server,

@@ -1,12 +1,13 @@
 //! Handles requests to `/v2/ns/service`.
 
 use super::{answer, confirm, handle};
-use crate::api::services::{self, NamedSettings, Service, ServiceView};
+use crate::api::services::{self, Service, ServiceView};
 use crate::error::{Error, Result};
 use crate::http::call::{Call, Step};
 use crate::http::change::ok;
 use crate::http::ns::service;
 use crate::model::ServiceSettings;
+use crate::model::command::NamedSettings;
 use crate::wire::json;
 use crate::wire::v2::{self as shape, Api, ServiceJson};
 

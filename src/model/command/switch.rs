@@ -48,6 +48,20 @@ pub enum Switch {
     DistroServerExpiredMillis(i64),
     LightBeatEnabled(bool),
     AutoChangeHealthCheckEnabled(bool),
+    /// Sets the switch that has this name in the JSON of all switches. The value is JSON too.
+    Named(String, String),
+}
+
+impl Switches {
+    /// Returns these switches after a [`Switch::Named`].
+    pub(crate) fn with(&self, name: &str, json: &str) -> Result<Self, String> {
+        let merged = serde_json::to_value(self).and_then(|all| {
+            let mut members: serde_json::Map<_, _> = serde_json::from_value(all)?;
+            members.insert(name.to_owned(), serde_json::from_str(json)?);
+            serde_json::from_value(members.into())
+        });
+        merged.map_err(|fault| format!("the switches are unreadable: {fault}"))
+    }
 }
 
 /// Programming languages of clients. For each of them, operators can set the oldest client version that gets UDP

@@ -47,7 +47,7 @@ pub enum ConfigurationChange {
     EndVariant(Key, Box<str>, Signature),
     /// Makes the variant with this name the current text, and removes it. The condition is about the variant's text.
     Promote(Key, Box<str>, Condition, Signature),
-    /// Stores a value, or removes it.
+    /// Like `PutValue`, with the guard of format level 6.
     SetValue {
         /// The namespace and the name.
         key: ValueKey,
@@ -56,21 +56,31 @@ pub enum ConfigurationChange {
         /// The command fails unless the texts and values around the key still have this version.
         seen: u64,
     },
-    /// Publishes texts with references. It fails unless the values of their namespaces still have this version.
+    /// The guard of format level 6 for texts with references: it fails unless the values of their namespaces still have this
+    /// version.
     Checked(u64, Box<ConfigurationChange>),
-    /// Makes the inner change only if its keys still have this `Configurations::version`, which its author was shown. In a
-    /// cluster, the leader checks that and appends only the inner change to the Raft log.
+    /// The guard of format level 6 for any change: it fails unless its keys still have this `Configurations::version`.
     Guarded(u64, Box<ConfigurationChange>),
+    /// Stores a value, or removes it. A secret is already encrypted.
+    PutValue(ValueKey, Option<Arc<Value>>),
+    /// Like `Promote`, but the variant counts as having the type and the details of this draft.
+    PromoteAs(Draft, Signature),
+    /// Publishes several stored texts of one key that has none. A current text comes first, and becomes a change set.
+    #[allow(missing_docs, reason = "the fields are those of Apply")]
+    Restore { drafts: Vec<Draft>, by: Signature, terms: Box<Terms> },
 }
 
 impl ConfigurationChange {
     /// Returns what the command publishes.
     pub(crate) fn drafts(&self) -> &[Draft] {
         match self {
-            Self::Publish { drafts, .. } | Self::Apply { drafts, .. } => drafts,
+            Self::Publish { drafts, .. } | Self::Apply { drafts, .. } | Self::Restore { drafts, .. } => drafts,
+            Self::PromoteAs(draft, _) => std::slice::from_ref(draft),
             Self::Checked(_, change) | Self::Guarded(_, change) => change.drafts(),
             Self::Store(_) | Self::Remove(..) | Self::StopBeta(_) | Self::Prune { .. } | Self::EndDoubt => &[],
-            Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } => &[],
+            Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } | Self::PutValue(..) => {
+                &[]
+            }
         }
     }
 
@@ -78,12 +88,13 @@ impl ConfigurationChange {
     pub(crate) fn keys(&self) -> Vec<&Key> {
         let published = self.drafts().iter().map(|draft| &draft.key);
         match self {
-            Self::Publish { .. } => published.collect(),
+            Self::Publish { .. } | Self::PromoteAs(..) | Self::Restore { .. } => published.collect(),
             Self::Apply { terms, .. } => published.chain(&terms.removals).collect(),
             Self::Remove(keys, _) => keys.iter().collect(),
             Self::StopBeta(key) | Self::EndVariant(key, ..) | Self::Promote(key, ..) => vec![key],
             Self::Checked(_, change) | Self::Guarded(_, change) => change.keys(),
-            Self::Store(_) | Self::Prune { .. } | Self::EndDoubt | Self::Trim(_) | Self::SetValue { .. } => Vec::new(),
+            Self::Store(_) | Self::Prune { .. } | Self::EndDoubt | Self::Trim(_) => Vec::new(),
+            Self::SetValue { .. } | Self::PutValue(..) => Vec::new(),
         }
     }
 
@@ -106,21 +117,11 @@ pub struct Draft {
 pub enum Condition {
     /// It replaces the text.
     Overwrite,
-    /// It replaces the text if that has this MD5, and fails otherwise. This is compare-and-set.
+    /// It replaces the text if that has this MD5, and fails otherwise. This is compare-and-set. Only commands of format
+    /// level 6 and earlier have it, and they create a missing key. A use case turns it into an `Expect::Md5`.
     Md5(String),
     /// It leaves this key alone.
     Skip,
     /// It publishes nothing at all.
     Abort,
-}
-
-impl Condition {
-    /// Whether this has the MD5 of a text that its sender has read. Dubbo and the console create a key with a placeholder,
-    /// such as `0`, 32 zeros or the MD5 of the empty text.
-    pub(crate) fn expects_text(&self) -> bool {
-        let Self::Md5(md5) = self else { return false };
-        let is_placeholder =
-            || md5.bytes().all(|digit| digit == b'0') || super::Text::of(b"").md5.is(&md5.to_ascii_lowercase());
-        md5.len() == 32 && md5.bytes().all(|digit| digit.is_ascii_hexdigit()) && !is_placeholder()
-    }
 }

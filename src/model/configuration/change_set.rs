@@ -36,7 +36,7 @@ impl ChangeSet {
 /// What the command for a change set has beside the texts that it publishes.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Terms {
-    /// Nothing changes unless each of these keys still has this version, which differs after each change of its texts.
+    /// The guard of format level 6: the outcome is `Outdated` unless each of these keys still has this version.
     pub(crate) guards: Vec<(Key, u64)>,
     /// The configurations to remove. No key occurs twice, or among those that are published.
     pub(crate) removals: Vec<Key>,

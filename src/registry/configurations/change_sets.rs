@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use super::Configurations;
-use crate::error::{Refusal, Result};
-use crate::model::configuration::{ChangeSet, Configuration, Content, Key, Operation, Revision};
+use crate::model::configuration::{ChangeSet, Content, Key, Operation, Revision};
 
 impl Configurations {
     /// Returns all change sets with their numbers, the newest first.
@@ -14,19 +13,6 @@ impl Configurations {
 
     pub(crate) fn change_set(&self, number: u64) -> Option<Arc<ChangeSet>> {
         self.0.read().change_sets.get(&number).cloned()
-    }
-
-    /// Returns a number that differs after each change of the current text or of a variant. It is 0 without any.
-    pub(crate) fn version(&self, key: &Key) -> u64 {
-        // The clocks of two members can give the same time.
-        let of = |text: &Arc<Configuration>| text.modified.time_us ^ text.content.text.id.start();
-        let variants = self.variants(key).iter().fold(0, |all, one| (all ^ of(one)).rotate_left(1));
-        self.current(key).as_ref().map_or(0, of) ^ variants
-    }
-
-    /// Fails unless `seen` is still the [`version`](Self::version) of a key.
-    pub(crate) fn require_version(&self, key: &Key, seen: u64) -> Result<()> {
-        if self.version(key) == seen { Ok(()) } else { Err(Refusal::OutdatedPlan.about(&format!("{key} has changed"))) }
     }
 
     /// Returns the entries of a change set that the history still has, in the order of their keys.

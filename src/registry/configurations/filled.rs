@@ -111,7 +111,7 @@ impl Tables {
             (old, entry.filled.clone(), entry.texts().any(|text| text.content.has_references()))
         });
         if has_references {
-            self.referring.insert(key.clone());
+            self.referring.entry(key.clone()).or_default();
         } else {
             self.referring.remove(key);
         }
@@ -130,7 +130,7 @@ impl Configurations {
         for (key, known) in &mut tables.values.all {
             *known = open(Some(filler), key, known.value.clone());
         }
-        let entries = tables.referring.iter().filter_map(|key| tables.entries.get_key_value(key));
+        let entries = tables.referring.keys().filter_map(|key| tables.entries.get_key_value(key));
         let sources: Vec<_> =
             entries.flat_map(|(key, entry)| entry.texts().map(|one| (key.clone(), one.clone()))).collect();
         drop(tables);
@@ -163,7 +163,7 @@ impl Configurations {
     pub(crate) fn has_had_references(&self, key: &Key) -> bool {
         let tables = self.0.read();
         let in_history = |entry: &Entry| entry.history.iter().any(|(_, revision)| revision.content.has_references());
-        tables.referring.contains(key) || tables.entries.get(key).is_some_and(in_history)
+        tables.referring.contains_key(key) || tables.entries.get(key).is_some_and(in_history)
     }
 
     /// Returns the texts that use a value, or would use it if it existed.

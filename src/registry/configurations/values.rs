@@ -1,11 +1,11 @@
 //! Keeps the values, and finds the texts that refer to them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Configurations, ROW_BYTES, Tables};
+use crate::model::configuration::Key;
 use crate::model::configuration::value::{SHARED, Value, ValueKey};
-use crate::model::configuration::{Draft, Key};
 
 /// A value as this node can use it.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ impl Values {
         self.all.extend(new.map(|new| (key, new)));
     }
 
-    fn of<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = (&'a ValueKey, &'a Known)> {
+    pub(super) fn of<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = (&'a ValueKey, &'a Known)> {
         self.all.range(ValueKey::new(namespace, "")..).take_while(move |(key, _)| key.namespace() == namespace)
     }
 
@@ -55,7 +55,7 @@ impl Tables {
     pub(super) fn referring_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Key> {
         let start = Key::start_of(if namespace == SHARED { "" } else { namespace });
         let all = if namespace == SHARED { self.referring.range::<Key, _>(..) } else { self.referring.range(start..) };
-        all.take_while(move |key| namespace == SHARED || key.namespace() == namespace)
+        all.map(|(key, _)| key).take_while(move |key| namespace == SHARED || key.namespace() == namespace)
     }
 }
 
@@ -79,27 +79,5 @@ impl Configurations {
         let tables = self.0.read();
         let secrets = tables.values.all.iter().filter(|(_, known)| known.value.is_secret() && is_wanted(known));
         secrets.map(|(key, known)| (key.clone(), known.clone())).collect()
-    }
-
-    /// Returns a number that differs after each change of a value that these drafts can use.
-    pub(crate) fn version_for(&self, drafts: &[Draft]) -> u64 {
-        let referring = drafts.iter().filter(|draft| draft.content.has_references());
-        self.version_of_values(referring.map(|draft| draft.key.namespace()))
-    }
-
-    fn version_of_values<'a>(&self, namespaces: impl Iterator<Item = &'a str>) -> u64 {
-        let tables = self.0.read();
-        let namespaces: BTreeSet<&str> = namespaces.chain([SHARED]).collect();
-        let values = namespaces.iter().flat_map(|namespace| tables.values.of(namespace));
-        values.fold(0, |sum, (_, known)| sum.wrapping_add(known.value.version))
-    }
-
-    /// Returns a number that differs after each change that a new text of this value has to be checked against. It only
-    /// depends on rows, so it is the same on members with other keys.
-    pub(crate) fn version_around(&self, key: &ValueKey) -> u64 {
-        let keys: Vec<Key> = self.0.read().referring_in(key.namespace()).cloned().collect();
-        let values = self.version_of_values(keys.iter().map(Key::namespace).chain([key.namespace()]));
-        // The order counts, so that two changes can't cancel each other.
-        keys.iter().fold(values, |all, key| all.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(self.version(key)))
     }
 }

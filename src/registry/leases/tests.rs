@@ -36,22 +36,20 @@ fn silent_from_ms(registry: &Registry) -> u64 {
 
 #[test]
 fn pulses_renew_claim_and_replace_reports() {
-    let new = || Working(Some(Vec::new()));
-    let old = || Working(None);
-    let sharing = || Working(Some(vec![digest::of_key(&key())]));
+    let new = || Working(Vec::new());
+    let sharing = || Working(vec![digest::of_key(&key())]);
     // The pulses, from when on the silence counts, the claimants, and whether all peers count pulses.
     let cases = [
         (vec![], 1, vec![], false),
         (vec![(NAMED, new()), (OTHER, new())], 1_000, vec![NAMED], true),
-        (vec![(NAMED, old()), (OTHER, new())], 1_000, vec![NAMED], false),
         (vec![(NAMED, new()), (OTHER, Missing)], 1_000, vec![NAMED], false),
         (vec![(NAMED, new()), (OTHER, Silent)], 1_000, vec![NAMED], false),
         (vec![(NAMED, new()), (OTHER, Missing), (OTHER, Left)], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Silent)], 1_000, vec![], true),
         (vec![(NAMED, new()), (NAMED, Left), (OTHER, new())], 1_000, vec![], true),
-        (vec![(NAMED, new()), (NAMED, OneWay(Some(Vec::new())))], 1_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, OneWay(Vec::new()))], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Detour)], 1_000, vec![NAMED], true),
-        (vec![(NAMED, new()), (NAMED, Awaiting(Some(Vec::new())))], 1_000, vec![NAMED], true),
+        (vec![(NAMED, new()), (NAMED, Awaiting(Vec::new()))], 1_000, vec![NAMED], true),
         (vec![(NAMED, new()), (NAMED, Broken), (NAMED, Detour)], 1_000, vec![], false),
         (vec![(NAMED, new()), (OTHER, Broken), (NAMED, new())], 1_000, vec![NAMED], false),
         (vec![(OTHER, Broken), (OTHER, new()), (NAMED, new())], 3_000, vec![NAMED], true),
@@ -68,7 +66,7 @@ fn pulses_renew_claim_and_replace_reports() {
 
 #[test]
 fn a_member_reports_its_clients_while_a_running_peer_misses_its_pulse() {
-    let list = || Some(Vec::new());
+    let list = Vec::new;
     let cases =
         [(Working(list()), false), (Awaiting(list()), false), (Silent, false), (OneWay(list()), true), (Detour, true)];
     for (result, reports) in cases {
@@ -86,7 +84,7 @@ fn a_member_awaits_its_own_clients_until_they_are_heard_or_overdue() {
         (NAMED, 1, 30_000, false),
     ];
     for (own, heard_ms, now_ms, awaits) in cases {
-        let registry = member(&[(1, Working(Some(Vec::new())))]);
+        let registry = member(&[(1, Working(Vec::new()))]);
         registry.begin(10_000);
         registry.await_clients();
         registry.find(&key()).unwrap().touch(heard_ms);
@@ -109,7 +107,7 @@ fn a_member_awaits_the_clients_that_it_keeps_because_of_a_cut() {
 #[test]
 fn a_pause_adds_only_its_length() {
     let registry = member(&[]);
-    registry.note_pulse(NAMED, Working(None), 100_000);
+    registry.note_pulse(NAMED, Working(Vec::new()), 100_000);
     registry.resume(60_000, 110_000);
     assert_eq!(silent_from_ms(&registry), 100_000);
 }
@@ -133,7 +131,7 @@ fn only_a_claimant_ends_an_instance_or_turns_it_unhealthy() {
     for (copy, sender, health, asked) in cases {
         let fact = Fact { key: key(), instance: Arc::new(copy.clone()), age_ms: None };
         let mut facts = Facts { services: Vec::new(), instances: vec![fact] };
-        let questions = member(&[(NAMED, Working(None))]).screen(sender, &mut facts);
+        let questions = member(&[(NAMED, Working(Vec::new()))]).screen(sender, &mut facts);
         assert_eq!(facts.instances.first().map(|fact| fact.instance.healthy), health, "{copy:?}");
         assert_eq!(questions.into_iter().map(|(peer, _)| peer).collect::<Vec<_>>(), asked, "{copy:?}");
     }

@@ -110,11 +110,14 @@ impl World {
             PulseResult::Broken
         } else {
             match self.breach {
-                Some(Breach::PulsesListNothing) => PulseResult::Working(Some(Vec::new())),
-                Some(Breach::ReportsGoOn) => PulseResult::Working(None),
-                _ => PulseResult::Working(Some(peer.registry.shared_addresses())),
+                Some(Breach::PulsesListNothing) => PulseResult::Working(Vec::new()),
+                _ => PulseResult::Working(peer.registry.shared_addresses()),
             }
         };
+        if self.breach == Some(Breach::ReportsGoOn) {
+            // A further member without a pulse needs reports about all instances.
+            self.nodes[from].registry.note_pulse(u32::MAX, PulseResult::Missing, self.now_ms);
+        }
         let at_ms = if self.breach == Some(Breach::PulsesRenewNothing) { 0 } else { self.now_ms };
         self.nodes[from].registry.note_pulse(to as u32, result.clone(), at_ms);
         let answered_ms = if result == PulseResult::Silent { answered_ms } else { self.now_ms };
@@ -125,7 +128,7 @@ impl World {
     pub(super) fn repeat_pulses(&self, node: usize, has_lists: bool) {
         for (peer, (result, at_ms)) in (0..).zip(self.nodes[node].pulses.clone()) {
             if let PulseResult::Working(shared) = result {
-                let shared = if has_lists { shared } else { Some(Vec::new()) };
+                let shared = if has_lists { shared } else { Vec::new() };
                 self.nodes[node].registry.note_pulse(peer, PulseResult::Working(shared), at_ms);
             }
         }

@@ -28,7 +28,7 @@ fn three(pulse: &PulseResult) -> Cluster {
 
 #[test]
 fn an_end_counts_when_the_claimant_has_it() {
-    let mut cluster = three(&PulseResult::Working(None));
+    let mut cluster = three(&PulseResult::Working(Vec::new()));
     let key = key("g@@a", "1");
     let instance = Arc::new(Instance { removed: true, version: live(6, 1.0).version, ..connected() });
     let end = Facts { services: Vec::new(), instances: vec![Fact { key: key.clone(), instance, age_ms: None }] };
@@ -45,9 +45,9 @@ fn an_end_counts_when_the_claimant_has_it() {
 }
 
 #[test]
-fn only_earlier_releases_are_told_of_silent_connected_clients() {
-    for (shared, expected) in [(None, 2), (Some(Vec::new()), 0)] {
-        let mut cluster = three(&PulseResult::Working(shared));
+fn only_members_without_a_pulse_are_told_of_silent_connected_clients() {
+    for (pulse, expected) in [(PulseResult::Missing, 2), (PulseResult::Working(Vec::new()), 0)] {
+        let mut cluster = three(&pulse);
         cluster.said.clear();
         cluster.run(5_000);
         let has_late =

@@ -31,7 +31,10 @@ fn no_variant() -> Result<Step> {
 }
 
 fn end_named(call: &Call<'_>, key: Key, name: String) -> Result<Step> {
-    cs::wait(call, |app, by| async move { variants::end(&app, &by, key, &name).await.map(|()| Step::Answer(done())) })
+    let condition = cs::condition(call)?;
+    cs::wait(call, |app, by| async move {
+        variants::end(&app, &by, key, &name, condition).await.map(|()| Step::Answer(done()))
+    })
 }
 
 /// Handles `GET config/beta`.
