@@ -110,6 +110,7 @@ impl Configurations {
             let rows = match (self.text(key, content.variant()), condition) {
                 (None, _) => 2,
                 (Some(_), Condition::Abort) => return 0,
+                (Some(old), Condition::Md5(md5)) if !old.content.text.md5.is(md5) => return 0,
                 (Some(_), Condition::Skip) => continue,
                 (Some(old), _) if is_set && old.content.text == content.text => continue,
                 (Some(_), Condition::Overwrite | Condition::Md5(_)) => 1,
