@@ -84,6 +84,7 @@ pub mod model {
     pub use crate::model::clock::{AWAKE_START_MS, AwakeClock, ClusterClock, Now};
     pub use crate::model::command::{Address, Cause, Command, Facts, MetadataChange, Outcome, Patch, Scope};
     pub use crate::model::fact::{Fact, Stamp, Version};
+    pub use crate::model::guard::Expect;
     pub use crate::model::lifetime::{ConnectedClient, Lifetime};
     pub use crate::model::member::{Extend, Member};
     pub use crate::model::settings::SettingKey;

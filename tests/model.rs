@@ -56,6 +56,7 @@ fn is_same_answer(expected: &Answer, actual: &Result<Outcome, Error>) -> bool {
             let named: BTreeSet<_> = actual.iter().cloned().collect();
             actual.is_sorted_by_key(|key| key.ephemeral) && named.len() == actual.len() && named == *expected
         }
+        (Answer::Unmet(expected), Ok(Outcome::Unmet(actual))) => expected == actual,
         (Answer::Input(expected), Err(Error::Input(actual))) => expected == actual,
         (Answer::Refused(expected), Err(Error::Refused(actual))) => expected.as_ref().is_none_or(|text| text == actual),
         (Answer::TooLarge, Err(Error::Input(_) | Error::Limit(_))) => true,

@@ -7,6 +7,7 @@ mod disk;
 mod entries;
 mod founding;
 mod group;
+mod guards;
 mod joining;
 mod kinds;
 mod levels;

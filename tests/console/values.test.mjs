@@ -62,6 +62,24 @@ test("the tab sets, changes and deletes values, and keeps no secret", async (t) 
   }
 });
 
+test("the dialog only replaces the value that it has shown", async (t) => {
+  const { root } = await start([{ name: "host", text: "one" }]), values = `${root}v1/cs/values`;
+  const tab = await console.open(t, TAB, { root });
+  expectRefusals(tab, 400);
+  await tab.locator("#value-plain-host").getByRole("button", { name: "Set" }).click();
+  await becomes(() => tab.locator("#value textarea").inputValue(), "one");
+  await fetch(values, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ name: "host", text: "other" }) });
+  await save(tab, "mine");
+  await tab.getByText("has changed meanwhile").waitFor();
+  await tab.keyboard.press("Escape");
+
+  await tab.getByRole("button", { name: "New value" }).click();
+  await tab.getByRole("textbox", { name: "Name" }).fill("host");
+  await save(tab, "new");
+  await tab.getByText("exists already").waitFor();
+  assert.equal((await (await fetch(values)).json())[0].text, "other");
+});
+
 test("the editor shows values, names a missing one before the review, and asks before it drops a secret", async (t) => {
   const { root, api } = await start([{ name: "host", text: HOSTILE }, { name: "password", text: SECRET, secret: true }]);
   await api.publish("shop.yaml", SOURCE);

@@ -36,6 +36,7 @@ fn all_stories(nodes: &Nodes<'_>) {
     instances::persistent_instances_keep_their_service(nodes);
     instances::a_switch_is_set_or_refused(nodes);
     configurations::a_checksum_needs_its_text(nodes);
+    configurations::a_deletion_obeys_its_checksum(nodes);
     configurations::a_change_of_the_text_keeps_the_details(nodes);
 }
 

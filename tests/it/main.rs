@@ -48,6 +48,7 @@ mod migrate;
 mod mounts;
 mod newer_naming;
 mod owned;
+mod pairs;
 mod parsers;
 mod paused;
 mod population;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use nacre::internals::model::{
-    Address, ClusterKey, ClusterSettings, Command, HealthChecker, Instance, InstanceKey, Metadata, MetadataChange,
-    Patch, Row, Scope, ServiceKey, ServiceSettings, SettingKey, SubscriptionKey, Version,
+    Address, ClusterKey, ClusterSettings, Command, Expect, HealthChecker, Instance, InstanceKey, Metadata,
+    MetadataChange, Patch, Row, Scope, ServiceKey, ServiceSettings, SettingKey, SubscriptionKey, Version,
 };
 use nacre::internals::registry::Registry;
 
@@ -24,6 +24,7 @@ pub(crate) enum Answer {
     /// The request can't be carried out. `None` means that the API doesn't define the text.
     Refused(Option<String>),
     TooLarge,
+    Unmet(Vec<Expect>),
 }
 
 /// All services of the model.
@@ -292,10 +293,13 @@ impl Reference {
                 }
                 None => Answer::Refused(Some(format!("service {} not found!", key.name))),
             },
-            Command::DeleteService(key)
-                if self.services.get(key).is_some_and(|service| service.instances.keys().any(|key| !key.ephemeral)) =>
-            {
-                Answer::Input(format!("service {} has persistent instances; deregister them first", key.name))
+            Command::If(expects, command) => {
+                let [Expect::NoPersistent(key)] = expects.as_slice() else { panic!("the model lacks {expects:?}") };
+                if self.services.get(key).is_some_and(|service| service.instances.keys().any(|key| !key.ephemeral)) {
+                    Answer::Unmet(expects.clone())
+                } else {
+                    self.carry_out(command, now_ms)
+                }
             }
             Command::DeleteService(key) => match self.services.remove(key) {
                 Some(_) => Answer::Done,

@@ -2,7 +2,7 @@
 //! instance.
 
 use nacre::internals::model::{
-    Address, ClusterKey, ClusterSettings, Command, HealthChecker, Instance, InstanceKey, Lifetime, Metadata,
+    Address, ClusterKey, ClusterSettings, Command, Expect, HealthChecker, Instance, InstanceKey, Lifetime, Metadata,
     MetadataChange, Patch, Row, Scope, Selector, ServiceKey, ServiceSettings,
 };
 use proptest::collection::vec;
@@ -70,6 +70,9 @@ fn command() -> impl Strategy<Value = Command> {
         1 => (service_key(), service_settings()).prop_map(|(key, settings)| Command::CreateService(key, settings)),
         1 => (service_key(), service_settings()).prop_map(|(key, settings)| Command::UpdateService(key, settings)),
         1 => service_key().prop_map(Command::DeleteService),
+        1 => service_key().prop_map(|key| {
+            Command::If(vec![Expect::NoPersistent(key.clone())], Box::new(Command::DeleteService(key)))
+        }),
         1 => service_key().prop_map(Command::CleanService),
         1 => cluster_key().prop_map(|key| Command::CleanClusters(key.service, [key.name].into())),
         2 => (cluster_key(), cluster_settings()).prop_map(|(key, settings)| Command::UpdateCluster(key, settings)),

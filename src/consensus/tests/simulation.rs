@@ -14,7 +14,7 @@ use crate::commit::direct::carry_out;
 use crate::consensus::alone::succeed;
 use crate::consensus::group::Lineage;
 use crate::model::fact::Stamp;
-use crate::model::format::KNOWN;
+use crate::model::format::{KNOWN, Level};
 use crate::model::member::FORMAT_LEVEL;
 use crate::store::raft_log::RaftLogUpdate;
 
@@ -95,6 +95,8 @@ pub(super) struct World {
     has_real_limits: bool,
     /// Changes the options of the nodes that start from now on.
     pub(super) tune: fn(Options) -> Options,
+    /// The format level that the nodes report.
+    pub(super) level: Level,
     ids: Id,
     port: i32,
     acknowledged: BTreeSet<i32>,
@@ -122,6 +124,7 @@ impl World {
             dice: fastrand::Rng::with_seed(seed),
             has_real_limits: false,
             tune: |options| options,
+            level: KNOWN,
             ids: 0,
             port: 0,
             acknowledged: BTreeSet::new(),
@@ -204,7 +207,9 @@ impl World {
     /// Returns the entries of a list, as if each node had reported itself.
     fn members(&self, listed: &[usize]) -> Vec<Member> {
         let mut members: Vec<_> = listed.iter().map(|node| member(self.place(*node))).collect();
-        members.iter_mut().for_each(|member| member.extend.others.push((FORMAT_LEVEL.to_owned(), KNOWN.to_string())));
+        members
+            .iter_mut()
+            .for_each(|member| member.extend.others.push((FORMAT_LEVEL.to_owned(), self.level.to_string())));
         members
     }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::trio::{Trio, states};
 use crate::requests::Requests;
 
-const STEP: &str = "upgrade the cluster to 0.7.0 first";
+const STEP: &str = "upgrade the cluster to 0.8.0 first";
 
 #[test]
 fn an_outdated_member_is_refused_with_the_step_to_take_and_joins_after_its_upgrade() {
@@ -16,7 +16,7 @@ fn an_outdated_member_is_refused_with_the_step_to_take_and_joins_after_its_upgra
     trio.kill9(&[2]);
     let [first, _, old] = trio.addresses();
     let source = old.to_string();
-    let described = json!({"nacre": "1", "nacreFormatLevel": 4, "version": "1.4.8"});
+    let described = json!({"nacre": "1", "nacreFormatLevel": 5, "version": "1.4.8"});
     let report = json!({"ip": old.ip(), "port": old.port(), "address": source, "extendInfo": described}).to_string();
 
     first.post("/v1/core/cluster/report", "application/json", report.as_bytes()).expect_refusal(403, STEP);

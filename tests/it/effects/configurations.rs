@@ -38,6 +38,23 @@ pub(super) fn a_checksum_needs_its_text(nodes: &Nodes<'_>) {
     }
 }
 
+pub(super) fn a_deletion_obeys_its_checksum(nodes: &Nodes<'_>) {
+    let gray = ["/v1/cs/variants?grayName=tag_a&", "/v3/admin/cs/config/gray?grayName=tag_a&", "/v1/cs/configs?tag=a&"];
+    let whole = ["/v1/cs/configs?", "/v2/cs/config?", "/v3/admin/cs/config?"];
+    for (path, variant) in whole.map(|path| (path, "")).into_iter().chain(gray.map(|path| (path, "&tag=a"))) {
+        let key = "group=G&groupName=G&dataId=removed";
+        let remove = |md5: &str| nodes.next().ask("DELETE", &format!("{path}{key}&casMd5={md5}"));
+        nodes.next().change("POST", &format!("/v1/cs/configs?{key}&content=1{variant}"));
+        for wrong in ["0", MD5_OF_NOTHING, &"a".repeat(32)] {
+            remove(wrong).expect_refusal(500, "Cas publish fail");
+        }
+        assert_eq!(nodes.next().configuration(&format!("removed{variant}")).text(), "1", "{path}");
+        remove(MD5_OF_1).expect_ok(path);
+        assert_eq!(nodes.next().configuration(&format!("removed{variant}")).status, 404, "{path}");
+        remove(MD5_OF_1).expect_refusal(500, "Cas publish fail");
+    }
+}
+
 #[tokio::test]
 async fn a_checksum_needs_its_text_over_grpc() {
     let (_server, port) = Server::with_grpc(&[], "");

@@ -1,7 +1,10 @@
 //! Tests of `nacre offline --wait` and `nacre online --wait`, and of waits just after a start.
 
 use std::fs;
-use std::net::TcpListener;
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -98,7 +101,7 @@ fn two_deploys_through_two_members_leave_one_instance() {
     let [first, second, third] = trio.addresses();
     for _ in 0..10 {
         trio.servers.iter().for_each(|one| wait_for_value(PATIENCE, "both instances", 2, || offered(one, "a").len()));
-        let begin = |(member, ip): (std::net::SocketAddr, &'static str)| {
+        let begin = |(member, ip): (SocketAddr, &'static str)| {
             thread::spawn(move || member.ask("POST", &format!("/v1/maintenances?ip={ip}&keepLast=true")).status)
         };
         let mut statuses = [(first, "127.0.0.2"), (second, "127.0.0.3")].map(begin).map(|one| one.join().unwrap());
@@ -229,6 +232,62 @@ fn two_deploys_until_restart_leave_an_instance() {
         let codes = ["127.0.0.2", "127.0.0.3"].map(deploy).map(|one| one.join().unwrap());
         assert!(codes.contains(&1), "{codes:?}");
         assert_eq!(offered(&server, "a").len(), codes.iter().filter(|code| **code == 1).count());
+    }
+}
+
+/// Returns an address that leads to `server`. Just before a command looks at its instances for the second time, another
+/// deploy takes `127.0.0.3:80` offline.
+fn behind_another_deploy(server: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let looks = Arc::new(AtomicUsize::new(0));
+    let pass_on = move |mut command: TcpStream| {
+        let looks = looks.clone();
+        let mut node = TcpStream::connect(server).unwrap();
+        let [mut from_node, mut to_command] = [&node, &command].map(|end| end.try_clone().unwrap());
+        thread::spawn(move || io::copy(&mut from_node, &mut to_command));
+        thread::spawn(move || {
+            let mut request = [0; 8_192];
+            while let Ok(size @ 1..) = command.read(&mut request) {
+                if request.starts_with(b"GET /nacos/v1/maintenances/site") && looks.fetch_add(1, Ordering::SeqCst) == 1
+                {
+                    server.change("PATCH", &instance_target("G@@a", "127.0.0.3", 80, "enabled=false"));
+                }
+                node.write_all(&request[..size]).unwrap();
+            }
+        });
+    };
+    thread::spawn(move || listener.incoming().flatten().for_each(pass_on));
+    address
+}
+
+#[test]
+fn a_deploy_that_has_emptied_a_service_undoes_only_its_own_change() {
+    let server = Server::start(&[]);
+    server.register("G@@a", "127.0.0.2", 81, LASTING);
+    run(&server, "offline 127.0.0.2:81").is(0, &[]);
+    for kind in ["", " --until-restart"] {
+        register_two(&server);
+        let line = format!("offline 127.0.0.2 {SHORT_WAIT}{kind}");
+        at(behind_another_deploy(server.address()), &line).refuses(1, "the last usable instance");
+        assert_eq!((offered(&server, "a"), maintenances(&server)), (vec!["127.0.0.2:80".into()], vec!["a 81".into()]));
+    }
+}
+
+#[test]
+fn two_deploys_of_both_kinds_through_two_members_leave_an_instance() {
+    let trio = Trio::start("");
+    let [first, second, third] = trio.addresses();
+    for _ in 0..10 {
+        register_two(&trio.servers[0]);
+        trio.servers.iter().for_each(|one| wait_for_value(PATIENCE, "both instances", 2, || offered(one, "a").len()));
+        let deploy = |(member, rest)| thread::spawn(move || at(member, &format!("offline {rest} {SHORT_WAIT}")));
+        let deploys = [(first, "127.0.0.2"), (second, "127.0.0.3 --until-restart")].map(deploy);
+        let refused =
+            deploys.map(|one| one.join().unwrap()).iter().filter(|done| done.err.contains("last usable")).count();
+        assert!(refused > 0);
+        trio.servers.iter().for_each(|one| wait_for_value(PATIENCE, "the rest", refused, || offered(one, "a").len()));
+        third.change("DELETE", "/v1/maintenances?ip=127.0.0.2");
     }
 }
 

@@ -29,7 +29,7 @@ async fn members_are_shown_as_they_are_known() {
     let own = member(
         "10.0.0.1",
         "UP",
-        json!({"nacre": "1", "nacreFormatLevel": 6, "nacreVersion": env!("CARGO_PKG_VERSION"), "raftPort": "7848", "version": "1.4.8"}),
+        json!({"nacre": "1", "nacreFormatLevel": 7, "nacreVersion": env!("CARGO_PKG_VERSION"), "raftPort": "7848", "version": "1.4.8"}),
         0,
     );
     let unheard = |ip| member(ip, "DOWN", json!({"raftPort": "7848"}), 0);

@@ -161,6 +161,42 @@ fn no_change_leaves_a_text_without_its_value() {
 }
 
 #[test]
+fn a_restore_that_lacks_a_value_of_its_gray_release_has_no_effect() {
+    let server = Server::start(&[]);
+    let address = server.address();
+    set(address, "host", "one").expect_ok("set");
+    server.publish("a.yaml", "host: fixed");
+    let version = server.fetch_json("/v1/cs/history/versions?group=G&dataId=a.yaml")[0]["version"].take();
+    publish(address, "a.yaml", SOURCE, &[("tag", "canary")]).expect_ok("a gray release");
+    server.change("DELETE", "/v1/cs/configs?group=G&dataId=a.yaml");
+    server.change("DELETE", &format!("{VALUES}?name=host"));
+    let rollback = format!("/v1/cs/history/rollback?group=G&dataId=a.yaml&version={version}");
+    server.ask("POST", &rollback).expect_refusal(400, "the value host is missing");
+    assert_eq!(server.configuration("a.yaml").status, 404);
+
+    set(address, "host", "two").expect_ok("set");
+    server.change("POST", &rollback);
+    let texts = ["a.yaml", "a.yaml&tag=canary"].map(|name| server.configuration(name).text());
+    assert_eq!(texts, ["host: fixed", "host: two\n"]);
+}
+
+#[test]
+fn a_value_only_changes_if_it_has_the_version_that_was_seen() {
+    let server = Server::start(&[]);
+    let set_if = |seen: &str, text: &str| {
+        let setting = json!({"name": "host", "text": text}).to_string();
+        server.post(&format!("{VALUES}?seen={seen}"), "application/json", setting.as_bytes())
+    };
+    set_if("0", "one").expect_ok("a new value");
+    set_if("0", "two").expect_refusal(400, "exists already");
+    let seen = server.fetch_json(VALUES)[0]["version"].to_string();
+    set_if(&seen, "two").expect_ok("the version that was seen");
+    set_if(&seen, "three").expect_refusal(400, "public/host has changed");
+    server.ask("DELETE", &format!("{VALUES}?name=host&seen={seen}")).expect_refusal(400, "public/host has changed");
+    assert_eq!(server.fetch_json(VALUES)[0]["text"], "two");
+}
+
+#[test]
 fn a_reader_of_properties_gets_exactly_the_value() {
     let server = Server::start(&["--durability", "off"]);
     set(server.address(), "x", "1").expect_ok("set");
