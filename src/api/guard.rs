@@ -37,18 +37,16 @@ impl Guard {
         Self { given: Vec::new(), read: read.into_iter().collect() }
     }
 
-    /// Returns `command` with this guard, and the expectations that are given. These come first in the command, because an
-    /// outcome only names the first unmet ones.
+    /// Returns `command` with this guard, and the expectations that are given. These come last in the command, so they
+    /// are only reported if all that was read still holds. Otherwise, the request may have another answer by now.
     pub(super) fn around(self, command: Command) -> (Command, Vec<Expect>) {
         let Self { given, mut read } = self;
-        if !given.is_empty() {
-            read.splice(..0, given.iter().cloned());
-        }
+        read.extend_from_slice(&given);
         (if read.is_empty() { command } else { Command::If(read, Box::new(command)) }, given)
     }
 }
 
-/// Returns the error for a command with `unmet` expectations. Unless one of them is `given`, [`change_with`] tries again.
+/// Returns the error for a command with `unmet` expectations. Unless the first is `given`, [`change_with`] tries again.
 pub(super) fn refusal(unmet: &[Expect], given: &[Expect]) -> Error {
     let Some(first) = unmet.first() else { return Refusal::Overtaken.about("the same data") };
     match first {
