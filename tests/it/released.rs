@@ -79,7 +79,7 @@ fn released_metrics_exist() {
     if lacks_proc() {
         return;
     }
-    // Some metrics only exist in a cluster, with backups, after a restart or after a change.
+    // Some metrics only exist in a cluster, with backups, after a restart, a change or a maintenance.
     let mut trio = Trio::start(&format!("{OPENED}\nnacre.backup.dir=backups"));
     let server = &mut trio.servers[0];
     assert!(server.term().success());
@@ -88,6 +88,8 @@ fn released_metrics_exist() {
         let service = owned_by(0, 3, "s");
         let target = instance_target(&service, "127.0.0.1", 1, "");
         server.exchange("POST", &target, &[], None).map_err(|error| error.to_string())?;
+        let maintenance = "/nacos/v1/maintenances?ip=127.0.0.1";
+        server.exchange("POST", maintenance, &[], None).map_err(|error| error.to_string())?;
         let page = Page::of(server);
         let shown = page.names();
         let gone = missing("metric", |entry| shown.iter().any(|series| is_series_of(series, entry)));

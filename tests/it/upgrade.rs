@@ -29,7 +29,7 @@ use crate::wait::wait_until;
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
 /// The folders and the levels of the data that no release has written.
-const UNRELEASED: [&str; 4] = ["level-3 3", "level-5 5", "level-6 6", "values 6"];
+const UNRELEASED: [&str; 5] = ["level-3 3", "level-5 5", "level-6 6", "values 6", "level-7 7"];
 /// The key of the secrets in all archives, with its line end.
 const SECRETS_KEY: &str = include_str!("../upgrade/secrets-key.txt");
 /// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
