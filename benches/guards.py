@@ -2,7 +2,7 @@
 
 Each writer has its own configuration of 1 KiB, and publishes it again and again through one member, with or without
 `casMd5`. The writers are spread evenly over the members. Both clusters run all the time and take turns, and the figures
-are medians of the rounds. This needs Linux, and takes about two minutes.
+are medians of the rounds. This needs Linux, and takes about three minutes.
 """
 
 import argparse

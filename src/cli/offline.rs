@@ -105,11 +105,21 @@ fn take_offline(
 ) -> Option<Error> {
     let keeps_last = flags.wait && !flags.force;
     if !flags.until_restart {
-        let error = match client.begin(flags.reason.as_deref().unwrap_or_default(), keeps_last) {
+        let reason = flags.reason.as_deref().unwrap_or_default();
+        // An undo couldn't give an earlier maintenance its reason back.
+        let defers_reason = keeps_last && !reason.is_empty() && !before.maintenances.is_empty();
+        let error = match client.begin(if defers_reason { "" } else { reason }, keeps_last) {
             Ok(changed) => {
                 report.note_denied(before, &changed.denied);
                 let undo = || end_new_maintenances(client, before);
-                return if keeps_last { undo_if_emptied(client, before, undo) } else { None };
+                let refusal = if keeps_last { undo_if_emptied(client, before, undo) } else { None };
+                if defers_reason
+                    && refusal.is_none()
+                    && let Err(error) = client.begin(reason, false)
+                {
+                    terminal::remark(&format!("the reason is not stored: {}", error.message()));
+                }
+                return refusal;
             }
             Err(error) => error,
         };

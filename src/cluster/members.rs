@@ -286,10 +286,10 @@ impl Members {
         });
     }
 
-    /// Whether the peer at `address` knows the format level that all members may use.
-    pub(crate) fn knows_level_in_use(&self, address: &str) -> bool {
+    /// Whether the peer at `address` knows the format level that all members may use, and that which the Raft log has.
+    pub(crate) fn knows_level_in_use(&self, address: &str, logged: Level) -> bool {
         let list = self.list.read();
-        list.others.get(address).is_some_and(|entry| entry.format_level() >= list.level_in_use())
+        list.others.get(address).is_some_and(|entry| entry.format_level() >= list.level_in_use().max(logged))
     }
 
     /// Whether the peer at `address` is [outdated](Member::is_outdated). It is then DOWN, and this node only

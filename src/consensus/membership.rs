@@ -92,13 +92,14 @@ impl Upkeep {
         let own = inner.group_status().await;
         // A leader that is about to learn of its group's successor must change nothing.
         let leads = inner.leads(&metrics) && successor(&own, &round.others).is_none();
+        let addresses = inner.admit(&metrics, &own, &round.others, leads).await;
         let overdue = self.outvoted_since.iter().filter(|(_, since)| since.elapsed() >= REMOVAL_WAIT);
         let found = Findings {
             own: &own,
             round,
             group: metrics.membership_config.membership(),
             leader: metrics.current_leader,
-            addresses: inner.admit(&metrics, &own, &round.others, leads),
+            addresses,
             having_log: super::voters::having_log(&metrics),
             overdue: overdue.map(|(id, _)| *id).collect(),
         };

@@ -72,13 +72,14 @@ impl Inner {
 
     /// Returns the current addresses of the nodes that may be in this Raft group. `others` contains the states of all nodes
     /// that have answered, by address. If this node `leads`, it logs an error about the others once.
-    pub(super) fn admit(
+    pub(super) async fn admit(
         &self,
         metrics: &Metrics,
         own: &GroupStatus,
         others: &BTreeMap<String, GroupStatus>,
         leads: bool,
     ) -> BTreeMap<Id, String> {
+        let logged = self.running.read().await.log.level();
         let lineage = &own.lineage;
         let nodes = metrics.membership_config.membership();
         let mut addresses: BTreeMap<Id, String> = [(self.base.id, self.base.network.own.to_string())].into();
@@ -91,7 +92,7 @@ impl Inner {
                 }
                 continue;
             }
-            if !nodes.voter_ids().any(|id| id == one.id) && !self.members.knows_level_in_use(address) {
+            if !nodes.voter_ids().any(|id| id == one.id) && !self.members.knows_level_in_use(address, logged) {
                 outdated.extend(self.members.is_nacre(address).then(|| address.clone()));
                 continue;
             }

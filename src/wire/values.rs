@@ -64,8 +64,8 @@ pub(crate) struct Listed {
     pub(crate) overridden: bool,
     pub(crate) time_ms: Option<u64>,
     pub(crate) user: Option<String>,
-    /// A change can name this as `seen`. It is 0 for a missing value, and a server of 0.8.0 sends none.
-    #[serde(default)]
+    /// The console names this as `seen` when it changes the value. It is 0 for a missing one.
+    #[serde(skip)]
     pub(crate) version: u64,
     /// The configurations that use the value and that the caller may read, as `NAMESPACE/GROUP/DATAID`.
     pub(crate) used_by: Vec<String>,

@@ -117,15 +117,14 @@ struct Trial<'a> {
 
 impl<'a> Trial<'a> {
     fn prepare(subject: &'a Subject, caller: &mut Caller) -> Self {
-        // The names descend, so a sorted list begins with the newest subject.
-        static NUMBER: AtomicUsize = AtomicUsize::new(999_999);
-        let name = format!("x{}", NUMBER.fetch_sub(1, Ordering::Relaxed));
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let name = format!("x{:06}", COUNT.fetch_add(1, Ordering::Relaxed));
         let mut names = vec![("s".to_owned(), name.clone())];
         for table::Preparation { request, kept } in &subject.preparations {
             let answer = caller.send(&fill(request, &names)).expect_ok(request);
-            if let Some((name, pointer)) = kept {
-                let value = answer.json().pointer(pointer).cloned().expect(request);
-                names.push((name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned)));
+            if let Some((name, pattern)) = kept {
+                let (pattern, text) = (Regex::new(&fill(pattern, &names)).unwrap(), answer.text());
+                names.push((name.clone(), pattern.captures(&text).expect(request)[1].to_owned()));
             }
         }
         Self { subject, name, names }

@@ -79,8 +79,9 @@ fn released_metrics_exist() {
     if lacks_proc() {
         return;
     }
-    // Some metrics only exist in a cluster, with backups, after a restart, a change or a maintenance.
-    let mut trio = Trio::start(&format!("{OPENED}\nnacre.backup.dir=backups"));
+    // Some metrics only exist in a cluster, with backups or DNS, after a restart, a change or a maintenance.
+    let dns = "nacos.naming.dns.enabled=true\nnacos.naming.dns.port=0";
+    let mut trio = Trio::start(&format!("{OPENED}\nnacre.backup.dir=backups\n{dns}"));
     let server = &mut trio.servers[0];
     assert!(server.term().success());
     server.restart();
@@ -88,7 +89,7 @@ fn released_metrics_exist() {
         let service = owned_by(0, 3, "s");
         let target = instance_target(&service, "127.0.0.1", 1, "");
         server.exchange("POST", &target, &[], None).map_err(|error| error.to_string())?;
-        let maintenance = "/nacos/v1/maintenances?ip=127.0.0.1";
+        let maintenance = "/v1/maintenances?ip=127.0.0.1";
         server.exchange("POST", maintenance, &[], None).map_err(|error| error.to_string())?;
         let page = Page::of(server);
         let shown = page.names();

@@ -163,7 +163,8 @@ fn only_a_node_that_has_joined_holds_back_a_level() {
 #[test]
 fn a_member_below_the_floor_is_down_until_it_reports_an_upgrade() {
     let (members, peer) = (voting(), "10.0.0.2:8848");
-    let standing = || (members.is_outdated(peer), members.state(peer).unwrap(), members.knows_level_in_use(peer));
+    let standing =
+        || (members.is_outdated(peer), members.state(peer).unwrap(), members.knows_level_in_use(peer, format::BASE));
     // The first two releases report no level.
     let without_level = Extend { others: Vec::new(), ..report_of_level(0) };
     for report in [without_level, report_of_level(format::FLOOR - 1)] {
@@ -182,7 +183,7 @@ fn a_member_below_the_floor_is_down_until_it_reports_an_upgrade() {
 fn a_member_that_has_not_reported_knows_the_floor_whatever_was_stored() {
     let members = voting();
     members.assume_levels(&[("10.0.0.2:8848".to_owned(), format::BASE)].into());
-    assert!(!members.is_outdated("10.0.0.2:8848") && members.knows_level_in_use("10.0.0.2:8848"));
+    assert!(!members.is_outdated("10.0.0.2:8848") && members.knows_level_in_use("10.0.0.2:8848", format::BASE));
     assert_eq!(members.joined_levels().get("10.0.0.2:8848"), Some(&format::FLOOR));
 }
 

@@ -178,6 +178,23 @@ async fn the_leader_decides_on_the_level_until_the_log_has_it() {
     assert_eq!(Result::<Outcome>::from(outcome), Ok(Outcome::Unmet(vec![unmet])));
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_empty_member_only_joins_if_it_knows_the_level_of_the_log() {
+    let mut world = cluster_of(GUARDS).await;
+    let leader = world.led(&ALL, &ALL).await;
+    let follower = without(&ALL, leader)[0];
+    assert_eq!(world.run(leader, when(Expect::Version(name(), 0), remove())).await, Ok(Outcome::Done));
+    world.kill(follower);
+    world.wipe(follower);
+    world.start(follower, &ALL).await;
+    for (reported, has_joined) in [(FLOOR, false), (GUARDS, true)] {
+        world.group(leader).inner.members.note_report(&address(follower), report_of_level(reported), 0);
+        tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+        let metrics = world.group(leader).inner.metrics().await;
+        assert_eq!(metrics.membership_config.membership().get_node(&world.id(follower)).is_some(), has_joined);
+    }
+}
+
 /// Stored logs have these bytes and numbers. After a release, a change needs a new variant and a new level.
 #[test]
 fn the_bytes_and_the_numbers_are_those_of_level_7() {

@@ -7,7 +7,7 @@ const { namespaceId, name, kind, text } = form.elements, saveLabel = button.text
 
 /** Whether the user has seen which listeners the change locks out. */
 let isForced = false;
-/** The row for which the dialog was opened, with the version of the text that the user sees. */
+/** The row for which the dialog was opened, with the version of the value at that time. */
 let shown = {};
 
 function force(isOn) {
@@ -30,9 +30,7 @@ document.addEventListener("click", async ({ target }) => {
   text.disabled = button.disabled = true;
   try {
     const all = JSON.parse(await call(`GET ${VALUES}?${new URLSearchParams({ namespaceId: namespaceId.value })}`));
-    const found = all.find((one) => one.name === row.name && one.kind === row.kind);
-    text.value = found?.text ?? "";
-    row.seen = found?.version ?? 0;
+    text.value = all.find((one) => one.name === row.name && one.kind === row.kind)?.text ?? "";
   } catch (fault) {
     refuse(form, fault);
   }

@@ -265,13 +265,20 @@ fn behind_another_deploy(server: SocketAddr) -> SocketAddr {
 fn a_deploy_that_has_emptied_a_service_undoes_only_its_own_change() {
     let server = Server::start(&[]);
     server.register("G@@a", "127.0.0.2", 81, LASTING);
-    run(&server, "offline 127.0.0.2:81").is(0, &[]);
-    for kind in ["", " --until-restart"] {
+    server.register("H@@b", "127.0.0.2", 81, LASTING);
+    run(&server, "offline 127.0.0.2:81 --group G --reason disk").is(0, &[]);
+    run(&server, "offline 127.0.0.2 --group H --reason disk").is(0, &[]);
+    let earlier = server.fetch_json("/v1/maintenances");
+    for kind in ["", " --reason deploy", " --until-restart"] {
         register_two(&server);
         let line = format!("offline 127.0.0.2 {SHORT_WAIT}{kind}");
         at(behind_another_deploy(server.address()), &line).refuses(1, "the last usable instance");
-        assert_eq!((offered(&server, "a"), maintenances(&server)), (vec!["127.0.0.2:80".into()], vec!["a 81".into()]));
+        assert_eq!(offered(&server, "a"), ["127.0.0.2:80"]);
+        assert_eq!(server.fetch_json("/v1/maintenances"), earlier);
     }
+    register_two(&server);
+    run(&server, &format!("offline 127.0.0.2 --group H {SHORT_WAIT} --reason deploy")).is(0, &[]);
+    assert_eq!(server.fetch_json("/v1/maintenances")[1]["reason"], "deploy");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! define NAME TEXT                 from here on, {NAME} stands for the text
 //! [TOPIC: STATE]                   begins a subject, and is its title
 //! prepare REQUEST                  makes the subject; it must succeed
-//! keep NAME POINTER REQUEST        in this trial, {NAME} stands for this part of the answer's JSON
+//! keep NAME PATTERN REQUEST        in this trial, {NAME} stands for the pattern's group in the answer
 //! read REQUEST                     shows the subject after a pair
 //! find REQUEST                     the same for a list, of which only the elements with the trial's name count
 //! ignore FIELD...                  these fields of the answers don't count
@@ -29,7 +29,7 @@ pub(super) struct Subject {
 #[derive(Clone)]
 pub(super) struct Preparation {
     pub(super) request: String,
-    /// The name and the pointer of a `keep`.
+    /// The name and the pattern of a `keep`.
     pub(super) kept: Option<(String, String)>,
 }
 
@@ -61,8 +61,8 @@ pub(super) fn read() -> Table {
             ("prepare", [.., subject]) => subject.preparations.push(Preparation { request: rest, kept: None }),
             ("keep", [.., subject]) => {
                 let (name, rest) = first_word(&rest);
-                let (pointer, request) = first_word(&rest);
-                subject.preparations.push(Preparation { request, kept: Some((name, pointer)) });
+                let (pattern, request) = first_word(&rest);
+                subject.preparations.push(Preparation { request, kept: Some((name, pattern)) });
             }
             ("read" | "find", [.., subject]) => subject.reads.push((rest, word == "find")),
             ("ignore", [.., subject]) => subject.ignored.extend(rest.split(' ').map(str::to_owned)),
