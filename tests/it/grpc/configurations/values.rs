@@ -190,7 +190,7 @@ fn a_value_only_changes_if_it_has_the_version_that_was_seen() {
     set_if("0", "one").expect_ok("a new value");
     set_if("0", "two").expect_refusal(400, "exists already");
     let tab = server.fetch("/configurations?part=values").expect_ok("the tab").text();
-    let seen = regex::Regex::new(r"seen\D+(\d+)").unwrap().captures(&tab).expect("a version")[1].to_owned();
+    let seen = regex::Regex::new(r"plain\D+seen\D+(\d+)").unwrap().captures(&tab).expect("a version")[1].to_owned();
     set_if(&seen, "two").expect_ok("the version that was seen");
     set_if(&seen, "three").expect_refusal(400, "public/host has changed");
     server.ask("DELETE", &format!("{VALUES}?name=host&seen={seen}")).expect_refusal(400, "public/host has changed");
