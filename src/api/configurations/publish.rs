@@ -7,11 +7,12 @@
 //! Only the last command changes what clients see, so a publication takes effect wholly or not at all. Pieces that it
 //! leaves behind are removed by `prune`.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use foldhash::HashSet;
 use itertools::Itertools as _;
 use tokio::time::Instant;
 
@@ -166,7 +167,7 @@ pub(super) async fn packed(
 }
 
 fn pack(publications: &[Publication]) -> (Vec<Draft>, Vec<NumberedPiece>) {
-    let (mut drafts, mut pieces, mut packed) = (Vec::new(), Vec::new(), HashSet::new());
+    let (mut drafts, mut pieces, mut packed) = (Vec::new(), Vec::new(), HashSet::default());
     for Publication { key, text, kind, details } in publications {
         let details = reference::marked(details.clone(), text);
         let (text, its_pieces) = Text::pack(text);
@@ -276,7 +277,7 @@ pub(super) fn check_drafts(drafts: &[Draft]) -> Result<()> {
             "one request may publish {MAX_AT_ONCE} configurations, with {MAX_DRAFTS_BYTES} bytes of names and details"
         )));
     }
-    let mut keys = HashSet::new();
+    let mut keys = BTreeSet::new();
     match drafts.iter().find(|draft| !keys.insert(&draft.key)) {
         Some(Draft { key, .. }) => Err(Error::Input(format!("the configuration {key} occurs twice"))),
         None => Ok(()),

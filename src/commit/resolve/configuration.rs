@@ -1,8 +1,10 @@
 //! Finds out which rows have to be written for commands that change configurations (`spec/config-service.md` 1 and 7,
 //! `spec/config-service-2x.md` 1).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use foldhash::HashMap;
 
 use super::{Resolved, label};
 use crate::error::{Refusal, Result};
@@ -217,13 +219,13 @@ fn publish(
     condition: &Condition,
     act: Act<'_>,
 ) -> Result<(Vec<Row>, Vec<Key>)> {
-    let mut carried: HashMap<_, Vec<Row>> = HashMap::new();
+    let mut carried: HashMap<_, Vec<Row>> = HashMap::default();
     for piece in missing(table, pieces) {
         carried.entry(piece.0).or_default().push(piece_row(piece));
     }
     let mut rows = Vec::new();
     let mut taken = Vec::new();
-    let mut counts = HashMap::new();
+    let mut counts = HashMap::default();
     for draft in drafts {
         let old = table.text(&draft.key, draft.content.variant());
         if old.is_none() && draft.content.variant().is_some() && table.variants(&draft.key).len() >= MAX_VARIANTS {

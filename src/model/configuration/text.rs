@@ -3,6 +3,7 @@
 //! Each piece is compressed by itself and stands for a fixed range of the text. So pieces fit together even if
 //! different releases have compressed them. The compression is LZ4, because every read has to undo it.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
@@ -23,8 +24,22 @@ const PIECE_BYTES: usize = 48 << 10;
 pub(crate) type TextId = Digest<32>;
 
 /// A checksum of `N` bytes. People and JSON see it in lower-case hex.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Digest<const N: usize>([u8; N]);
+
+/// This is the order of the bytes. The first eight nearly always decide, and need no call of `memcmp`.
+impl<const N: usize> Ord for Digest<N> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let head = |digest: &Self| digest.0.first_chunk().copied().map(u64::from_be_bytes);
+        head(self).cmp(&head(other)).then_with(|| self.0.cmp(&other.0))
+    }
+}
+
+impl<const N: usize> PartialOrd for Digest<N> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl<const N: usize> Digest<N> {
     pub(crate) fn hex(&self) -> String {

@@ -33,10 +33,11 @@ pub(crate) fn check_as_nacos(details: &Metadata) -> Result<()> {
     if let Some((name, max)) = DETAIL_CHARS.iter().find(|(name, max)| value(name).chars().nth(*max).is_some()) {
         return Err(Error::Refused(format!("too long {name}, over {max}")));
     }
-    if value(detail::TAGS).split(',').count() > MAX_TAGS {
+    let Some(tags) = details.get(detail::TAGS) else { return Ok(()) };
+    if tags.split(',').count() > MAX_TAGS {
         return Err(Error::Refused(format!("too much config_tags, over {MAX_TAGS}")));
     }
-    if value(detail::TAGS).split(',').any(|tag| tag.chars().nth(MAX_TAG_CHARS).is_some()) {
+    if tags.split(',').any(|tag| tag.chars().nth(MAX_TAG_CHARS).is_some()) {
         return Err(Error::Refused(format!("too long tag, over {MAX_TAG_CHARS}")));
     }
     Ok(())
@@ -45,9 +46,8 @@ pub(crate) fn check_as_nacos(details: &Metadata) -> Result<()> {
 /// Checks what must hold wherever the details come from.
 pub(crate) fn check_storable(details: &Metadata) -> Result<()> {
     // The marks are not the caller's doing.
-    let marks: Metadata =
-        details.iter().filter(|(name, _)| [detail::ORIGIN, detail::REFERENCES].contains(name)).collect();
-    if details_bytes(details) > MAX_DETAILS_BYTES + details_bytes(&marks) {
+    let given = details.iter().filter(|(name, _)| ![detail::ORIGIN, detail::REFERENCES].contains(name));
+    if given.map(detail_bytes).sum::<usize>() > MAX_DETAILS_BYTES {
         return Err(Error::Input(format!("the details may have {MAX_DETAILS_BYTES} bytes together")));
     }
     // The key is sent in a header, and the application stands in a line of an archive.
@@ -63,5 +63,9 @@ pub(crate) fn check_storable(details: &Metadata) -> Result<()> {
 }
 
 pub(crate) fn details_bytes(details: &Metadata) -> usize {
-    details.iter().map(|(name, value)| name.len() + value.len() + 4).sum()
+    details.iter().map(detail_bytes).sum()
+}
+
+fn detail_bytes((name, value): (&str, &str)) -> usize {
+    name.len() + value.len() + 4
 }
