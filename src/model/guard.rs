@@ -29,7 +29,7 @@ pub enum Expect {
     /// A key has these `Configurations::traits`, which an ordinary publication doesn't change.
     Traits(Key, u64),
     /// The variant with this name, or without a name the current text, has this MD5. A missing variant counts as the
-    /// current text, which its readers have. If there is no such text, only a [placeholder](is_placeholder) is met.
+    /// current text, which its readers have. If there is no such text, only a placeholder is met.
     Md5(Key, Option<Box<str>>, String),
     /// A value has this version, which is 0 for a missing one.
     Value(ValueKey, u64),
@@ -41,7 +41,7 @@ pub enum Expect {
     NoPersistent(ServiceKey),
     /// A cluster of a service has these settings. One that isn't stored has the default ones.
     Cluster(ClusterKey, Box<ClusterSettings>),
-    /// The persistent instances of a cluster have hosts with this [`checksum`].
+    /// The persistent instances of a cluster have hosts with this `checksum`.
     Hosts(ClusterKey, u32),
     /// A persistent instance exists (`true`), or it doesn't.
     Instance(InstanceKey, bool),

@@ -260,10 +260,15 @@ fn publish(
 /// Returns what a draft makes of the configuration `old`.
 fn content_of(table: &Configurations, draft: &Draft, old: Option<&Configuration>) -> Content {
     let kept = old.iter().flat_map(|old| old.content.details.iter());
-    let kept =
-        kept.filter(|(name, _)| [detail::APP, detail::TAGS].contains(name) && draft.content.detail(name).is_none());
-    let details = kept.chain(draft.content.details.iter()).filter(|(_, value)| !value.is_empty()).collect();
-    Content { details, kind: table.kind_under(&draft.key, draft.content.kind, &draft.content.details), ..draft.content }
+    let is_kept = |name: &str| [detail::APP, detail::TAGS].contains(&name) && draft.content.detail(name).is_none();
+    let mut kept = kept.filter(|(name, _)| is_kept(name)).peekable();
+    let given = &draft.content.details;
+    let details = if kept.peek().is_none() && given.iter().all(|(_, value)| !value.is_empty()) {
+        given.clone()
+    } else {
+        kept.chain(given.iter()).filter(|(_, value)| !value.is_empty()).collect()
+    };
+    Content { details, kind: table.kind_under(&draft.key, draft.content.kind, given), ..draft.content }
 }
 
 /// Returns the rows that publish `content` in place of `old`. The entry in the history gets this `number`.

@@ -72,7 +72,7 @@ impl Key {
 
     /// Whether the group or the data id begins or ends with a blank.
     pub(crate) fn has_blanks(&self) -> bool {
-        self.0.contains(' ')
+        memchr::memchr(b' ', self.0.as_bytes()).is_some()
     }
 
     pub(crate) fn as_str(&self) -> &str {
