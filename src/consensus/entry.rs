@@ -4,8 +4,7 @@
 //! cluster, old and new versions of nacre read the same log. The existing variants of [`LoggedCommand`] must therefore
 //! never change. Add a new variant at the end instead, with a new level. A test compares the encoded bytes.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use base64::{Engine as _, engine};
 use openraft::EntryPayload;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -48,16 +47,27 @@ impl CommandList {
     }
 }
 
+// Each command passes through Base64 several times, so it pays to use vector instructions where the library has them.
+cfg_select! {
+    any(target_arch = "x86_64", all(target_arch = "aarch64", target_feature = "neon")) => {
+        static BASE64: std::sync::LazyLock<engine::Simd> =
+            std::sync::LazyLock::new(|| engine::Simd::standard(engine::general_purpose::NO_PAD));
+    }
+    _ => {
+        static BASE64: engine::Scalar = engine::general_purpose::STANDARD_NO_PAD;
+    }
+}
+
 impl Serialize for EncodedCommand {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&STANDARD_NO_PAD.encode(&self.0))
+        serializer.serialize_str(&BASE64.encode(&self.0))
     }
 }
 
 impl<'de> Deserialize<'de> for EncodedCommand {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = <std::borrow::Cow<'de, str>>::deserialize(deserializer)?;
-        STANDARD_NO_PAD.decode(text.as_bytes()).map(EncodedCommand).map_err(serde::de::Error::custom)
+        BASE64.decode(text.as_bytes()).map(EncodedCommand).map_err(serde::de::Error::custom)
     }
 }
 
