@@ -12,6 +12,7 @@
 //! | [`locks`] | the lock of a folder, and that of sled |
 //! | [`rights`] | modes and owners |
 //! | [`process`] | this process, its parent and children, and the figures of Linux about them |
+//! | [`processor`] | vector instructions |
 //! | [`liveness`] | a time that survives a kill without a write to the disk |
 //! | [`mount`] | the file system that a path leads to |
 //! | [`signals`] | requests to stop and to reload |
@@ -36,6 +37,7 @@ pub(crate) mod mount;
 pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod process;
+pub(crate) mod processor;
 pub(crate) mod rights;
 pub(crate) mod signals;
 pub(crate) mod sync;

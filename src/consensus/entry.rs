@@ -4,7 +4,7 @@
 //! cluster, old and new versions of nacre read the same log. The existing variants of [`LoggedCommand`] must therefore
 //! never change. Add a new variant at the end instead, with a new level. A test compares the encoded bytes.
 
-use base64::{Engine as _, engine};
+use base64::Engine as _;
 use openraft::EntryPayload;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -22,6 +22,7 @@ use crate::model::format::{self, Level};
 use crate::model::guard::Expect;
 use crate::model::maintenance::MaintenanceChange;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, ServiceKey, ServiceSettings};
+use crate::os::processor::BASE64;
 use crate::registry::is_service_name;
 use crate::store::codec;
 
@@ -44,17 +45,6 @@ impl CommandList {
     /// Returns the total size of the commands in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.0.iter().map(|command| command.0.len()).sum()
-    }
-}
-
-// Each command passes through Base64 several times, so it pays to use vector instructions where the library has them.
-cfg_select! {
-    any(target_arch = "x86_64", all(target_arch = "aarch64", target_feature = "neon")) => {
-        static BASE64: std::sync::LazyLock<engine::Simd> =
-            std::sync::LazyLock::new(|| engine::Simd::standard(engine::general_purpose::NO_PAD));
-    }
-    _ => {
-        static BASE64: engine::Scalar = engine::general_purpose::STANDARD_NO_PAD;
     }
 }
 
