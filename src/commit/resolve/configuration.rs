@@ -304,7 +304,7 @@ fn remove(table: &Configurations, key: &Key, act: Act<'_>) -> Vec<Row> {
 }
 
 /// The current text is replaced before the variant goes, so the readers of the variant never get the older text.
-/// It counts as having the `updated` content, if there is one.
+/// If there is an `updated` content, that is published in place of the variant's own.
 fn promote(
     table: &Configurations,
     key: &Key,
