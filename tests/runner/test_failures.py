@@ -69,9 +69,9 @@ class Turns(Runs):
         status, _ = self.play("rust upgrade proxies kits", {"upgrade single"}, interrupted_at="proxies nginx")
         summary = [
             "== PASS rust: 5 passed, 0 failed",
-            "== FAIL upgrade: 6 passed, 1 failed",
+            "== FAIL upgrade: 5 passed, 1 failed",
             "== for the parts that have not passed, run: bash tests/run upgrade proxies kits",
-            "11 passed, 2 failed",
+            "10 passed, 2 failed",
         ]
         self.assertEqual((status, self.lines()[-4:]), (130, summary))
 
