@@ -26,8 +26,8 @@ properties: {}
 
 # Who may call. The chart only renders if one of these values says so, or a setting in properties, extraEnv or extraArgs.
 auth:
-  # The networks that are served without a login, such as that of the pods: [10.244.0.0/16]. Without effect if there is an
-  # existingSecret, or any other setting that switches authentication on or off.
+  # The only networks that are served without a login, such as that of the pods: [10.244.0.0/16]. This limit holds in every
+  # mode. Other callers need a login, or are refused if logins are off. The list exempts nobody from a login that `mode` demands.
   anonymousFrom: []
   # Naming a Secret switches logins on. It has these keys:
   #   admin-password    the first password of the user nacos
@@ -35,7 +35,7 @@ auth:
   #   server-identity   a random text; only a cluster needs it
   existingSecret: ""
   # Who needs a login if there is such a Secret: all, people (the console and the admin API), or none.
-  # Without such a Secret, `none` serves everybody unless anonymousFrom limits that, and `external` says that the settings
+  # With or without such a Secret, `none` serves everybody unless anonymousFrom limits that. `external` says that the settings
   # are where the chart can't see them, such as in the Secrets NAME and NAME-members.
   mode: all
 

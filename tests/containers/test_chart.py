@@ -359,12 +359,27 @@ class Access(unittest.TestCase):
         ]
         self.check(cases, "(?s)DNS has no login.*dns.namespaces.*dns.allowNetworks", "dns.enabled=true")
 
-    def test_the_networks_are_a_variable_which_an_old_pod_ignores(self):
-        (container,) = pod_of(parse(render("--set", NETWORKS)))["containers"]
+    def test_the_networks_reach_the_node_in_every_mode_as_a_variable_which_an_old_pod_ignores(self):
         expected = {"name": "NACRE_AUTH_ANONYMOUS_FROM", "value": "10.244.0.0/16,fd00::/8,127.0.0.6"}
-        self.assertIn(expected, container["env"])
+        with_secret = [f"{mode},auth.existingSecret=a" for mode in ("all", "people", "none")]
+        for mode in ["all", "none", "external", *with_secret]:
+            (container,) = pod_of(parse(render("--set", f"{NETWORKS},auth.mode={mode}")))["containers"]
+            self.assertIn(expected, container["env"], mode)
 
-    def test_the_chart_only_adds_the_properties_that_an_undecided_node_needs(self):
+    def test_the_notes_say_what_the_networks_mean(self):
+        sentences = ["All others are refused.", "All others need one.", "nacre.trusted-proxies"]
+        for values, expected in [
+            ("auth.mode=all", [True, False, True]),
+            ("properties.nacos.core.auth.enabled=false", [True, False, True]),
+            ("auth.existingSecret=a,auth.mode=none", [True, False, True]),
+            ("auth.existingSecret=a,auth.mode=people", [False, True, True]),
+            ("auth.existingSecret=a,auth.mode=all", [False, False, False]),
+        ]:
+            flags = ["--dry-run=client", "--set", f"{INGRESS},{NETWORKS},{values}"]
+            notes = run("helm", "install", "nacre", "conf/chart", *flags)
+            self.assertEqual([sentence in notes for sentence in sentences], expected, values)
+
+    def test_the_chart_only_adds_the_properties_that_callers_without_a_login_need(self):
         for values, lines in [
             ("auth.mode=none", ["nacos.core.auth.enabled=false"]),
             (f"auth.mode=none,{NETWORKS}", []),
@@ -372,7 +387,11 @@ class Access(unittest.TestCase):
             (f"{INGRESS},{NETWORKS}", ["nacre.http.allowed-hosts=*.example"]),
             (f"{INGRESS},{NETWORKS},ingress.hosts[0].host=", []),
             (f"{INGRESS},{NETWORKS},properties.nacre.http.allowed-hosts=a", ["nacre.http.allowed-hosts=a"]),
+            (f"{INGRESS},{NETWORKS},auth.mode=none,auth.existingSecret=a", ["nacre.http.allowed-hosts=*.example"]),
+            (f"{INGRESS},{NETWORKS},auth.mode=people,auth.existingSecret=a", ["nacre.http.allowed-hosts=*.example"]),
             (f"{INGRESS},{NETWORKS},auth.mode=all,auth.existingSecret=a", []),
+            (f"{INGRESS},{NETWORKS},extraArgs={{--auth}}", []),
+            (f"{INGRESS},auth.mode=people,auth.existingSecret=a", []),
         ]:
             text = parse(render("--set", values))["ConfigMap/nacre"]["data"]["application.properties"]
             self.assertEqual(text.split(), lines, values)

@@ -39,6 +39,20 @@ class OneNode(Story):
         self.nodes()[0].fill(**ADMIN)
         self.check_nodes(1, **ADMIN)
 
+    def test_the_networks_stay_in_force_while_logins_are_introduced(self):
+        def statuses(*logins):
+            (node,) = self.nodes()
+            return [node.ask("GET", "/nacos/v1/ns/instance/list", serviceName="orders", **one)[0] for one in logins]
+
+        self.follow("Enable authentication")
+        values = "auth.existingSecret=nacre-logins,auth.mode=none,auth.anonymousFrom={192.0.2.0/24}"
+        self.sh(f"helm install nacre conf/chart --wait --set {values}")
+        self.assertEqual(statuses({}, ADMIN), [403, 403])
+        self.sh(f"{UPGRADE} --set auth.mode=people")
+        self.assertEqual(statuses({}, ADMIN), [403, 200])
+        self.sh(f"{UPGRADE} --set {ANONYMOUS}")
+        self.assertEqual(statuses({}, ADMIN), [200, 200])
+
     def test_the_volumes_change_as_the_guide_says_and_outlast_the_release(self):
         values = "auth.mode=none,backups.enabled=false,persistence.size=1.5Gi"
         self.sh(f"helm install nacre conf/chart --wait --set {values}")

@@ -8,9 +8,9 @@ against the Secrets that it can't see.
 {{- if and (eq .Values.auth.mode "none") (not $access.isDecided) (not $access.hasNetworks) }}
   {{- $lines = append $lines "nacos.core.auth.enabled=false" }}
 {{- end }}
-{{- /* An undecided node refuses a browser under a name that it doesn't know. */}}
+{{- /* While networks need no login, the node refuses a browser under a name that it doesn't know. */}}
 {{- $hasHosts := hasKey (include "nacre.given" . | fromJson) "nacrehttpallowedhosts" }}
-{{- if and (.Values.ingress).enabled $access.hasNetworks (not $access.isDecided) (not $hasHosts) }}
+{{- if and (.Values.ingress).enabled $access.hasNetworks (not $access.guardsClients) (not $hasHosts) }}
   {{- $hosts := list }}
   {{- range .Values.ingress.hosts }}{{ $hosts = append $hosts .host }}{{ end }}
   {{- with compact $hosts }}{{ $lines = append $lines (print "nacre.http.allowed-hosts=" (join "," .)) }}{{ end }}
