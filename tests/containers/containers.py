@@ -14,7 +14,7 @@ import programs
 from programs import CACHE
 from shell import ROOT, run
 from test_manifest import RELEASE
-from test_package import RELEASE_0_7_0
+from test_package import RELEASE_0_7_0, RELEASE_0_8_0
 
 HERE = Path(__file__).resolve().parent
 ITEMS = sorted(file.stem.removeprefix("test_") for file in HERE.glob("test_*.py"))
@@ -48,6 +48,7 @@ def prepare(items):
         RELEASE.program()
     if "package" in items:
         RELEASE_0_7_0.program()
+        RELEASE_0_8_0.program()
 
 
 def run_item(item, program):

@@ -1,5 +1,6 @@
-"""Upgrades the Debian package from 0.7.0, in a container with systemd. The test's own network is the other machine.
+"""Upgrades the Debian package from 0.7.0 and 0.8.0, in a container with systemd.
 
+The test's own network is the other machine.
 cargo-deb would need a build of each release. So `dpkg-deb` packs the assets and scripts that Cargo.toml names.
 """
 
@@ -16,6 +17,7 @@ import tomllib
 from shell import ROOT, eventually, run
 
 RELEASE_0_7_0 = programs.Release("59e1c34", 5)
+RELEASE_0_8_0 = programs.Release("9293003", 6)
 NODE, OTHER = "192.0.2.10", "192.0.2.20"
 # cargo-deb adds these commands, and some that enable the unit. They restart the node after a stopped upgrade too.
 OF_CARGO_DEB = {
@@ -29,6 +31,9 @@ PASSWORD = "NACRE_AUTH_ADMIN_PASSWORD=correct-horse-battery"
 IDENTITY = "NACOS_CORE_AUTH_SERVER_IDENTITY_KEY=nacre-node NACOS_CORE_AUTH_SERVER_IDENTITY_VALUE=0123456789abcdef"
 TOKEN_KEY = "NACOS_CORE_AUTH_DEFAULT_TOKEN_SECRET_KEY=VGhpcyBrZXkgb25seSBzaWducyB0b2tlbnMgaW4gdGVzdHMgb2YgcGFja2FnZXMu"
 LIST = "ns/instance/list?serviceName=orders"
+PROPERTIES = "/etc/nacre/application.properties"
+FOR_PEOPLE = "NACOS_AUTH_CONSOLE_ENABLE=true NACOS_AUTH_ADMIN_ENABLE=true"
+OTHER_NETWORKS = "NACRE_AUTH_ANONYMOUS_FROM=10.0.0.0/8,192.0.2.0/28,::/0"
 KEY = "/etc/nacre/secrets.key"
 MAKE_KEY = "head --bytes=32 /dev/urandom | base64"
 
@@ -65,10 +70,11 @@ class Package(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = Path(tempfile.mkdtemp())
-        old = RELEASE_0_7_0
-        run("git", "-c", "safe.directory=*", "archive", f"--output={folder}/tar", old.commit, "conf", "Cargo.toml")
-        run("tar", "--extract", f"--file={folder}/tar", f"--directory={folder}")
-        pack(folder, old.program(), folder / "old.deb")
+        for version, old in [("0.7.0", RELEASE_0_7_0), ("0.8.0", RELEASE_0_8_0)]:
+            source = Path(tempfile.mkdtemp())
+            run("git", "-c", "safe.directory=*", "archive", f"--output={source}/tar", old.commit, "conf", "Cargo.toml")
+            run("tar", "--extract", f"--file={source}/tar", f"--directory={source}")
+            pack(source, old.program(), folder / f"{version}.deb")
         pack(ROOT, os.environ["SERVER_BIN"], folder / "new.deb")
         run("mount", "-t", "tmpfs", "run", "/run")
         system = Path(run("bash", "tests/runner/debian").strip())
@@ -88,11 +94,11 @@ class Package(unittest.TestCase):
         self.sh("""dpkg --purge nacre; systemctl reset-failed
             rm -rf /etc/nacre /etc/default/nacre /etc/systemd/system/nacre.service.d /var/lib/{,private/}nacre""")
 
-    def install_old(self, variables="", peer=None):
+    def install_old(self, variables="", peer=None, version="0.7.0"):
         self.add(variables)
         if peer:
             self.sh(f"mkdir /etc/nacre; printf '%s\\n' {NODE}:8848 {peer} > /etc/nacre/cluster.conf")
-        self.sh(f"{INSTALL} old.deb; systemctl is-active nacre")
+        self.sh(f"{INSTALL} {version}.deb; systemctl is-active nacre")
 
     def add(self, variables):
         self.sh(f"printf '%s\\n' {variables} >> /etc/default/nacre")
@@ -100,19 +106,19 @@ class Package(unittest.TestCase):
     def connect(self, port=8848):
         self.addCleanup(socket.create_connection((NODE, port), 10).close)
 
-    def check_stopped(self, reason):
+    def check_stopped(self, reason, variables=""):
         """Checks that the upgrade names the reason, and leaves the old package and its process as they were."""
         state = "dpkg-query --show --showformat='${Status} ${Version}' nacre; systemctl show -p MainPID nacre"
         before = self.sh(state)
-        code, output = self.machine.run(f"{INSTALL} new.deb")
+        code, output = self.machine.run(f"{variables} {INSTALL} new.deb")
         self.assertNotEqual(code, 0, output)
         self.assertRegex(output, f"(?s){reason}")
         self.assertEqual(self.sh(state), before)
         self.sh("test ! -e /usr/sbin/policy-rc.d")
 
-    def check_upgraded(self):
-        self.sh(f"{INSTALL} new.deb; systemctl is-active nacre")
-        self.assertNotIn("0.7.0", self.sh("/proc/$(systemctl show --value -p MainPID nacre)/exe -V"))
+    def check_upgraded(self, variables=""):
+        self.sh(f"{variables} {INSTALL} new.deb; systemctl is-active nacre")
+        self.assertNotRegex(self.sh("/proc/$(systemctl show --value -p MainPID nacre)/exe -V"), r"nacre 0\.[78]\.")
 
     def test_a_connected_client_on_another_machine_needs_its_network(self):
         self.install_old("NACRE_AUTH_ANONYMOUS_FROM=")
@@ -142,7 +148,7 @@ class Package(unittest.TestCase):
         for decision in [
             f"{drop_in} 'Environment=\"A=b c\" NACOS_AUTH_ENABLE=false' > own.conf",
             f"{drop_in} ExecStart= 'ExecStart=nacre --home /var/lib/nacre --auth' > own.conf",
-            f"{drop_in} EnvironmentFile=/run/own > own.conf; echo NACRE_AUTH_ANONYMOUS_FROM=10.0.0.0/8 > /run/own",
+            f"{drop_in} EnvironmentFile=/run/own > own.conf; echo NACRE_AUTH_ANONYMOUS_FROM={OTHER} > /run/own",
             "printf 'NACOS_AUTH_%s_ENABLE=true\\n' CONSOLE ADMIN > /etc/default/nacre",
         ]:
             with self.subTest(decision):
@@ -205,6 +211,102 @@ class Package(unittest.TestCase):
         self.connect()
         self.check_upgraded()
 
+    def test_a_list_that_0_7_0_has_ignored_must_have_the_clients(self):
+        self.install_old(OTHER_NETWORKS)
+        self.connect()
+        self.check_stopped(rf"leave out clients on other machines \({OTHER}\)")
+        self.add("NACRE_AUTH_ANONYMOUS_FROM=192.0.2.16/28")
+        self.check_upgraded()
+
+    def test_a_list_that_had_no_effect_must_have_the_clients_or_go(self):
+        for step in ("NACRE_AUTH_ANONYMOUS_FROM=fd00::/8,192.0.2.16/28", "NACRE_AUTH_ANONYMOUS_FROM="):
+            with self.subTest(step):
+                self.tearDown()
+                self.install_old(f"NACOS_AUTH_ENABLE=false {OTHER_NETWORKS}", version="0.8.0")
+                self.connect(9848)
+                # No login helps at a node without authentication.
+                self.check_stopped(rf"other machines \({OTHER}\). Add their networks", "NACRE_CLIENTS_HAVE_LOGINS=true")
+                self.add(step)
+                self.check_upgraded()
+                self.assertEqual(call("GET", LIST), 200)
+
+    def test_the_operator_can_say_that_the_clients_outside_of_the_list_have_logins(self):
+        self.install_old(f"{FOR_PEOPLE} {OTHER_NETWORKS}", version="0.8.0")
+        self.connect()
+        self.check_stopped(rf"\({OTHER}\).*NACRE_CLIENTS_HAVE_LOGINS=true")
+        self.check_upgraded("NACRE_CLIENTS_HAVE_LOGINS=true")
+        self.assertEqual(call("GET", LIST), 403)
+
+    def test_a_list_needs_no_step_if_it_changes_nothing_for_a_caller(self):
+        for variables, peer in [
+            ("", None),
+            ("NACOS_AUTH_ENABLE=true", None),
+            (f"NACOS_AUTH_ENABLE=false NACRE_TRUSTED_PROXIES={OTHER}", None),
+            ("NACOS_AUTH_ENABLE=false", f"{OTHER}:8848"),
+        ]:
+            with self.subTest(variables, peer=peer):
+                self.tearDown()
+                self.install_old(f"{variables} {OTHER_NETWORKS}", peer, "0.8.0")
+                self.connect()
+                self.check_upgraded()
+
+    def test_authentication_that_0_8_0_has_kept_needs_no_step(self):
+        self.install_old(f"NACOS_AUTH_ENABLE=true {PASSWORD}", version="0.8.0")
+        self.sh(f"echo {OTHER_NETWORKS} > /etc/default/nacre; echo server.ssl.client-auth=need >> {PROPERTIES}")
+        self.connect()
+        self.check_upgraded()
+
+    def test_settings_that_forbid_plain_text_need_a_decision(self):
+        self.install_old(version="0.8.0")
+        for lines, variables, name in [
+            ("server.ssl.enabled = On\r", "", "server.ssl.enabled"),
+            ("server.ssl.keyStore: a.p12", "", "server.ssl.key-store"),
+            ("server.ssl.enabled=false", "SERVER_SSL_ENABLED=true", "server.ssl.enabled"),
+            ("", "JAVA_OPT=-Dserver.ssl.bundle=a", "server.ssl.bundle"),
+            ("nacos.remote.server.rpc.tls.compatibility=false", "", "nacos.remote.server.rpc.tls.compatibility"),
+        ]:
+            with self.subTest(lines, variables=variables):
+                self.sh(f"echo '{lines}' > {PROPERTIES}; echo '{variables}' > /etc/default/nacre")
+                self.check_stopped(rf"plain text \({name}\).*NACRE_TLS_REQUIRED=false")
+        self.add("NACRE_TLS_REQUIRED=false")
+        self.check_upgraded()
+
+    def test_settings_for_tls_that_demand_nothing_need_no_step(self):
+        for lines in [
+            "#server.ssl.enabled=true\nserver.ssl.key-store=\nserver.ssl.bundle=${BUNDLE:}",
+            "server.ssl.enabled=true\nserver.ssl.enabled=false\nserver.ssl.key-store=a\nserver.ssl.client-auth=need",
+            "nacos.remote.server.rpc.tls.enable=${TLS:false}\nnacos.remote.server.rpc.tls.compatibility=false",
+            "nacos.remote.peer.rpc.tls.compatibility=false\nserver.ssl.client-auth=want",
+        ]:
+            with self.subTest(lines):
+                self.tearDown()
+                self.install_old(version="0.8.0")
+                self.sh(f"echo '{lines}' > {PROPERTIES}")
+                self.check_upgraded()
+
+    def test_a_demand_for_tls_between_members_needs_a_decision(self):
+        self.install_old("NACOS_AUTH_ENABLE=false", f"{OTHER}:8848", "0.8.0")
+        for line in ("compatibility=false", "mutualAuthEnable=true"):
+            self.sh(f"echo nacos.remote.peer.rpc.tls.{line} > {PROPERTIES}")
+            self.check_stopped("demand TLS of peers.*NACRE_CLUSTER_TLS_REQUIRED=false")
+        self.add("NACRE_CLUSTER_TLS_REQUIRED=false")
+        self.check_upgraded()
+
+    def test_a_demand_for_certificates_of_clients_needs_authentication(self):
+        self.install_old(FOR_PEOPLE, version="0.8.0")
+        for line in ("server.ssl.client-auth=need", "nacos.remote.server.rpc.tls.mutualAuthEnable=true"):
+            self.sh(f"echo {line} > {PROPERTIES}")
+            self.check_stopped(rf"certificates of clients \({line.partition('=')[0]}\)")
+        self.add("NACOS_CORE_AUTH_ENABLED=true")
+        self.check_upgraded()
+
+    def test_an_ignored_token_key_needs_a_step_if_it_is_unusable(self):
+        self.install_old(FOR_PEOPLE, version="0.8.0")
+        self.add("NACOS_AUTH_TOKEN=short")
+        self.check_stopped("unusable key for tokens.*NACOS_AUTH_TOKEN")
+        self.add(f"NACOS_AUTH_TOKEN={TOKEN_KEY.partition('=')[2]}")
+        self.check_upgraded()
+
     def check_closed(self):
         for file in ("/etc/nacre/application.properties", KEY, "/etc/default/nacre", "/var/lib/nacre/logs"):
             self.sh(f"test -e {file}; runuser --user=nobody -- test ! -r {file}")
@@ -224,7 +326,7 @@ class Package(unittest.TestCase):
         self.install_old(PASSWORD)
         self.check_upgraded()
         self.check_closed()
-        self.sh(f"{INSTALL} old.deb")
+        self.sh(f"{INSTALL} 0.7.0.deb")
         self.check_settings_are_read(8850)
         self.sh("dpkg --purge nacre; test -s /etc/default/nacre")
 
@@ -276,7 +378,7 @@ class Package(unittest.TestCase):
         self.set_secret()
         own, drop_in = "/etc/nacre/own.key", "/etc/systemd/system/nacre.service.d/own.conf"
         key = self.sh(f"{MAKE_KEY} | tee {own}").strip()
-        properties, variables = "/etc/nacre/application.properties", "/etc/default/nacre"
+        properties, variables = PROPERTIES, "/etc/default/nacre"
         for file, text, uses_package_key in [
             (properties, f"nacre.secrets.key-file={own}", False),
             (properties, f"  nacre.secrets.keyFile : {own}", False),
