@@ -2,7 +2,8 @@
 #
 #   docker compose --file conf/compose.single.yaml up --detach --wait
 #
-# The ports are only published on this machine, and callers need no login. Enable authentication before you remove "127.0.0.1:".
+# The ports are only published on this machine, and callers from private networks need no login. Before you remove "127.0.0.1:",
+# set NACOS_CORE_AUTH_ENABLED=true, because Docker may deliver the calls of any machine from a private network.
 
 name: nacre-single
 
@@ -15,7 +16,8 @@ services:
     ports: ["127.0.0.1:8848:8848", "127.0.0.1:9848:9848"]
     environment:
       # Docker delivers the calls of this machine and of other containers from one of the private networks.
-      NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
+      # No other network is served without a login, even with NACOS_CORE_AUTH_ENABLED=false.
+      NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7
       NACRE_BACKUP_DIR: /var/backups/nacre
     # For secrets, this file sets NACRE_SECRETS_KEY; see src/guide/installing.md.
     env_file: [{ path: secrets.env, required: false }]

@@ -5,7 +5,8 @@
 # Applications on this machine use the addresses 127.0.0.1:8841, 127.0.0.1:8842 and 127.0.0.1:8843. Clients of Nacos 2.x and
 # 3.x add 1000 to these ports, so each node has a second one.
 #
-# The ports are only published on this machine, and callers need no login. Enable authentication before you remove "127.0.0.1:".
+# The ports are only published on this machine, and callers from private networks need no login. Before you remove "127.0.0.1:",
+# set NACOS_CORE_AUTH_ENABLED=true, because Docker may deliver the calls of any machine from a private network.
 # The members then need the same token key and server identity; see src/guide/clustering.md.
 #
 # A new cluster can start with the configurations in a folder, a ZIP file or an SQL dump (`nacre --preload`). Name its absolute
@@ -27,7 +28,8 @@ x-node: &node
     # NACRE_STORE_DURABILITY.
     NACOS_MEMBER_LIST: nacre-1:8848,nacre-2:8848,nacre-3:8848
     # Docker delivers the calls of this machine and of other containers from one of the private networks.
-    NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
+    # No other network is served without a login, even with NACOS_CORE_AUTH_ENABLED=false.
+    NACRE_AUTH_ANONYMOUS_FROM: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7
     NACRE_PRELOAD: ${PRELOAD:+/preload}
   # For secrets, this file gives all nodes the same NACRE_SECRETS_KEY; see src/guide/installing.md.
   env_file: [{ path: secrets.env, required: false }]

@@ -77,6 +77,7 @@ class InContainers(unittest.TestCase):
             ({"NACRE_AUTH_ANONYMOUS_FROM": "192.0.2.0/24"}, 403),
             ({"NACRE_AUTH_ANONYMOUS_FROM": f"{GATEWAY}/32"}, 200),
             ({"NACOS_AUTH_ENABLE": "false"}, 200),
+            ({"NACOS_AUTH_ENABLE": "false", "NACRE_AUTH_ANONYMOUS_FROM": "192.0.2.0/24"}, 403),
             ({"NACOS_AUTH_CONSOLE_ENABLE": "true", "NACOS_AUTH_ADMIN_ENABLE": "true"}, 200),
             ({"NACOS_AUTH_ENABLE": "true"}, 403),
         ]:
@@ -88,6 +89,13 @@ class InContainers(unittest.TestCase):
         for file in ROOT.glob("conf/compose*.yaml"):
             hosts = {port.get("host_ip") for one in services(file.read_text()).values() for port in one["ports"]}
             self.assertEqual(hosts, {"127.0.0.1"}, file)
+
+    def test_the_compose_files_and_the_guide_allow_all_private_networks(self):
+        private = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7"
+        for file in ROOT.glob("conf/compose*.yaml"):
+            lists = {one["environment"]["NACRE_AUTH_ANONYMOUS_FROM"] for one in services(file.read_text()).values()}
+            self.assertEqual(lists, {private}, file)
+        self.assertIn(f"NACRE_AUTH_ANONYMOUS_FROM={private} ", blocks("installing.md", "Run it with Docker")[0])
 
     def test_three_members_serve_without_a_further_step(self):
         members = list(services((ROOT / "conf/compose.yaml").read_text()).values())
