@@ -368,9 +368,9 @@ fn warnings(view: &View) -> Markup {
         (configurations::warnings(view))
         (journal::warnings(view))
         @if app.auth.has_logins() && !app.auth.is_enabled() {
-            p.note #clients-open { span { b { (words.clients_open) } " " span.more { (words.clients_open_effect) " " } (access::steps::link(view)) } }
+            p.note #clients-open { span { b { (words.clients_open) } " " span.more { (if app.callers.is_bounded() { words.bounded_effect } else { words.clients_open_effect }) " " } (access::steps::link(view)) } }
         } @else if !app.auth.is_enabled() {
-            p.note #auth-off { span { b { (words.auth_off) } " " span.more { (if app.callers.is_undecided() { words.undecided_effect } else { words.auth_off_effect }) " " } (access::steps::link(view)) } }
+            p.note #auth-off { span { b { (words.auth_off) } " " span.more { (if app.callers.is_bounded() { words.bounded_effect } else { words.auth_off_effect }) " " } (access::steps::link(view)) } }
         }
     }
 }

@@ -17,6 +17,7 @@ mod advice;
 pub(crate) mod auth;
 mod backup;
 mod cluster;
+mod demands;
 mod diff;
 pub(crate) mod dns;
 pub(crate) mod flags;
@@ -161,6 +162,8 @@ pub struct Config {
     /// Which pages with metrics the node serves, and on which ports.
     pub(crate) metrics: MetricsSettings,
     pub(crate) dns: DnsSettings,
+    /// The settings of Nacos that ask for a protection by TLS.
+    pub(crate) demands: Vec<demands::Demand>,
     /// What is logged, and where.
     pub log: LogSettings,
     /// Every property with its value and the place where it was set.
@@ -262,6 +265,7 @@ impl Config {
             raft: RaftSettings::read(&mut sources)?,
             commit: CommitLimits::read(&mut sources)?,
             dns: DnsSettings::read(&mut sources)?,
+            demands: demands::read(&sources),
             metrics,
             home,
             settings: sources.settings,

@@ -238,9 +238,9 @@ fn stand_in(app: &App, attempt: &Attempt) -> Proof {
 }
 
 /// Whether `attempt` gets a token without a check of its password, because some clients don't start after a failed login.
-/// That holds for everybody on a node without logins, and for unknown users while clients need no login.
+/// That holds for everybody on a node without logins, and for unknown users while their machine needs no login.
 pub(crate) fn gets_stand_in(app: &App, attempt: &Attempt) -> bool {
-    let is_unchecked = !app.auth.has_logins() || attempt.stored_hash.is_none() && !app.auth.is_enabled();
+    let is_unchecked = !app.auth.has_logins() || attempt.stored_hash.is_none() && !attempt.is_needed;
     is_unchecked && check_text("", &attempt.user, MAX_NAME_CHARS).is_ok()
 }
 

@@ -76,14 +76,14 @@ impl App {
 }
 
 impl Admitted {
-    fn new(who: Who, area: Area, standing: Standing) -> Self {
+    fn new(who: Who, caller: Caller, area: Area, standing: Standing) -> Self {
         Self {
             who,
             area,
             standing,
             address: None,
             is_remote: false,
-            caller: Caller::Local,
+            caller,
             read_at: None,
             stamp: None,
             forwarded: None,
@@ -95,13 +95,14 @@ impl Admitted {
     /// Returns the proof for what the node does by itself, after it has found itself current. The journal shows
     /// `task` in the place of a user.
     pub(super) fn of_node(task: &'static str) -> Self {
-        Self::new(Who::Node(task), Area::Admin, Standing::Current)
+        Self::new(Who::Node(task), Caller::Local, Area::Admin, Standing::Current)
     }
 
     /// Returns a proof for a test that calls a handler without the router.
     #[cfg(test)]
     pub(crate) fn of_test(app: &App, user: &str) -> Self {
-        Self::new(Who::User(Arc::new(Login::of(app.registry.settings(), user))), Area::Admin, Standing::Current)
+        let who = Who::User(Arc::new(Login::of(app.registry.settings(), user)));
+        Self::new(who, Caller::Local, Area::Admin, Standing::Current)
     }
 
     pub(crate) fn login(&self) -> Option<&Login> {
@@ -133,12 +134,7 @@ impl Admitted {
 
     /// Adds whether the request has come over `conn` from another machine.
     pub(crate) fn over(self, conn: &Conn) -> Self {
-        Self { is_remote: conn.origin().is_remote(), caller: conn.origin().caller(), ..self }
-    }
-
-    /// Adds the machine that has sent the request.
-    pub(crate) fn sent_by(self, caller: Caller) -> Self {
-        Self { caller, ..self }
+        Self { is_remote: conn.origin().is_remote(), ..self }
     }
 
     pub(super) fn caller(&self) -> Caller {
@@ -223,6 +219,10 @@ impl Admitted {
         matches!(self.who, Who::Member | Who::Node(_))
     }
 
+    fn need(&self, access: Access) -> Need {
+        Need { status: None, from: self.caller, area: self.area, access }
+    }
+
     /// Fails unless the caller has a further right in the same area. Rights count as they are now.
     pub(crate) fn require<'n>(
         &self,
@@ -230,13 +230,13 @@ impl Admitted {
         access: Access,
         names: impl FnOnce() -> Names<'n>,
     ) -> Result<(), Denial> {
-        admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names()).map(drop)
+        admit(app, self.need(access), || self.credentials(), |_| names()).map(drop)
     }
 
     /// Whether [`require`](Self::require) would succeed. Nothing is logged.
     #[inline]
     pub(crate) fn would_have<'n>(&self, app: &App, access: Access, names: impl FnOnce() -> Names<'n>) -> bool {
-        would_admit(app, Need { status: None, area: self.area, access }, || self.credentials(), |_| names())
+        would_admit(app, self.need(access), || self.credentials(), |_| names())
     }
 
     /// Whether this client may read a secret. Unlike [`would_have`](Self::would_have), this doesn't check that the login
@@ -245,7 +245,7 @@ impl Admitted {
     #[inline]
     pub(super) fn may_read_secret(&self, app: &App, namespace: &str, name: &str) -> bool {
         let names = |_| Names::of_secret(namespace, name);
-        !app.auth.guards(self.area)
+        !callers::needs_login(app, self.caller, self.area)
             || match &self.who {
                 Who::User(login) => {
                     Access::Secret(Action::Read).check(app.registry.settings(), &login.user, names).is_ok()
@@ -266,6 +266,8 @@ pub(crate) struct Need {
     /// What the status of the node must allow. It is `None` if the status doesn't matter, or if the transport has called
     /// [`check_status`] before it read the request.
     pub(crate) status: Option<Action>,
+    /// The machine that sends the request, or gets the push.
+    pub(crate) from: Caller,
     pub(crate) area: Area,
     pub(crate) access: Access,
 }
@@ -306,8 +308,8 @@ pub(crate) enum Denial {
     Closed(Closed),
     /// This member is not fit, and knows of a better one.
     Unfit(Trouble),
-    /// No setting lets this machine call the node.
-    Foreign(Caller),
+    /// No setting lets this machine call the node like that. The text says what is set.
+    Foreign(String),
     NoLogin,
     Token(TokenError),
     Rights(Refusal),
@@ -335,7 +337,7 @@ impl Denial {
         match self {
             Self::Closed(Closed { status, obstacle }) => obstacle.unwrap_or(status.name()).into(),
             Self::Unfit(trouble) => trouble.to_string(),
-            Self::Foreign(caller) => callers::refusal(&[*caller]),
+            Self::Foreign(text) => text.clone(),
             Self::NoLogin => "unknown user!".into(),
             Self::Token(error) => error.to_string(),
             Self::Rights(Refusal::Forbidden(_)) => FORBIDDEN.into(),
@@ -414,7 +416,7 @@ pub(crate) fn admit<'r>(
 ) -> Result<Admitted, Denial> {
     let log = |user: &str, needed: &str| tracing::info!(user, needed, "a user lacks the rights for a request");
     let standing = if app.consensus.is_none() { Standing::Current } else { Standing::Unsure };
-    decide(app, need, credentials, names, log).map(|who| Admitted::new(who, need.area, standing))
+    decide(app, need, credentials, names, log).map(|who| Admitted::new(who, need.from, need.area, standing))
 }
 
 /// Whether such a request would be admitted. Nothing is logged, because nobody has sent it.
@@ -430,7 +432,7 @@ pub(crate) fn would_admit<'r>(
 #[inline]
 fn decide<'r>(
     app: &App,
-    Need { status, area, access }: Need,
+    Need { status, from, area, access }: Need,
     credentials: impl FnOnce() -> Credentials<'r>,
     names: impl FnOnce(Target) -> Names<'r>,
     on_missing_right: fn(&str, &str),
@@ -446,7 +448,7 @@ fn decide<'r>(
     let who = identify(app, credentials());
     // Whoever could change the accounts could also enter every area.
     let is_about_accounts = matches!(access, Access::Accounts(_) | Access::Own);
-    if !is_for_members && !is_about_accounts && !app.auth.guards(area) {
+    if !is_for_members && !is_about_accounts && !callers::needs_login(app, from, area) {
         return Ok(who.unwrap_or(Who::Anybody));
     }
     if let Ok(Who::User(login)) = &who

@@ -175,7 +175,7 @@ pub(crate) struct AppParts {
 fn own_names(listed: &str) -> Vec<String> {
     let host = host_name().unwrap_or_default();
     let short = host.split('.').next().unwrap_or_default();
-    ["localhost", "*.localhost", listed, &host, short, &format!("{short}.local")].map(str::to_ascii_lowercase).into()
+    ["localhost", listed, &host, short, &format!("{short}.local")].map(str::to_ascii_lowercase).into()
 }
 
 impl App {

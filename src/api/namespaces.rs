@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::admit::callers;
 use crate::api::{self, Admitted, App};
 use crate::auth::Area;
 use crate::auth::access::{ADMIN, Names, has_right_in};
@@ -14,6 +15,7 @@ use crate::model::DEFAULT_NAMESPACE;
 use crate::model::command::{Command, LabelChange, LabelText, Outcome};
 use crate::model::labels::Labels;
 use crate::model::settings::Namespace;
+use crate::net::proxy::Caller;
 
 /// The maximum length of the ID of a namespace, in characters.
 const MAX_ID_CHARS: usize = 128;
@@ -36,8 +38,8 @@ impl<'a> Sight<'a> {
     }
 
     /// Returns the sight of a visitor of the console, whose request may have been refused.
-    pub(crate) fn of_visitor(app: &'a App, user: Option<Arc<str>>) -> Self {
-        Self { app, is_unlimited: !app.auth.guards(Area::Console), user }
+    pub(crate) fn of_visitor(app: &'a App, from: Caller, user: Option<Arc<str>>) -> Self {
+        Self { app, is_unlimited: !callers::needs_login(app, from, Area::Console), user }
     }
 
     /// Whether the caller has a right in this namespace.

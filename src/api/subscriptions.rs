@@ -10,6 +10,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::admit::callers::Verdict;
 use super::admit::{Credentials, Need, callers, would_admit};
 use super::kit::recovery;
 use super::services::check_format;
@@ -54,8 +55,10 @@ pub(crate) fn start_sender(app: &Arc<App>, bind: Option<IpAddr>) -> Result<Sende
         let is_restored = proof.is_none()
             && restored_until_ms.is_some_and(|end_ms| shared.clock.now_ms() < end_ms)
             && shared.registry.subscriptions().voidings() == voidings;
-        addresses.into_iter().all(|ip| callers::is_served(&shared, Caller::At(ip)))
-            && (is_restored || may_read(&shared, proof.and_then(|proof| proof.downcast_ref()), service))
+        let caller = proof.and_then(|proof| proof.downcast_ref());
+        addresses.into_iter().map(Caller::At).all(|to| {
+            callers::verdict(&shared, to) != Verdict::Refused && (is_restored || may_read(&shared, caller, to, service))
+        })
     });
     Sender::start(app.push.clone(), app.registry.clone(), app.commit.clone(), bind, gate, app.faults.clone())
 }
@@ -79,8 +82,14 @@ pub(crate) fn unsubscribe(app: &App, _: &Admitted, outbox: &Outbox, topic: &Topi
 }
 
 /// Decides whether a connected client gets a list that is due. If not, the list becomes due again later.
-pub(crate) fn admit_list(app: &App, caller: Option<&Admitted>, outbox: &Arc<Outbox>, topic: &Arc<Topic>) -> bool {
-    let is_allowed = may_read(app, caller, &topic.service);
+pub(crate) fn admit_list(
+    app: &App,
+    caller: Option<&Admitted>,
+    to: Caller,
+    outbox: &Arc<Outbox>,
+    topic: &Arc<Topic>,
+) -> bool {
+    let is_allowed = may_read(app, caller, to, &topic.service);
     if !is_allowed && app.push.streams().withhold(outbox, topic, app.clock.now_ms()) {
         tracing::info!(
             target: "nacre::push",
@@ -94,8 +103,10 @@ pub(crate) fn admit_list(app: &App, caller: Option<&Admitted>, outbox: &Arc<Outb
     is_allowed
 }
 
-/// Whether the caller of an earlier request may read `service` now.
-fn may_read(app: &App, caller: Option<&Admitted>, service: &ServiceKey) -> bool {
+/// Whether the caller of an earlier request may read `service` now, on the machine `from`.
+fn may_read(app: &App, caller: Option<&Admitted>, from: Caller, service: &ServiceKey) -> bool {
     let credentials = || caller.map_or(Credentials::None, Admitted::credentials);
-    would_admit(app, Need { status: None, area: Area::Clients, access: READ }, credentials, |_| Names::of(service))
+    would_admit(app, Need { status: None, from, area: Area::Clients, access: READ }, credentials, |_| {
+        Names::of(service)
+    })
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, yield_now};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::admit::{self, Credentials, Denial, Need, would_admit};
+use super::admit::{self, Credentials, Denial, Need, callers, would_admit};
 use super::configurations::{has_doubt, preload};
 use super::current::{self, Standing};
 use super::{Admitted, App};
@@ -29,6 +29,7 @@ use crate::model::configuration::Key;
 use crate::model::pattern::Part;
 use crate::model::watch::{Kind, Name, Pattern};
 use crate::net::connections::network_of;
+use crate::net::proxy::Caller;
 use crate::net::work_queue::{WorkQueue, spare_threads};
 use crate::os::task::erased;
 use crate::push::watches::{Finding, MAX_NAMES, Watcher};
@@ -70,6 +71,7 @@ struct Session {
     watcher: Arc<Watcher>,
     /// Returns the latest caller that has shown a login on the connection.
     caller: Box<dyn Fn() -> Option<Admitted> + Send + Sync>,
+    from: Caller,
     /// The time of the first request, in ms on the `AwakeClock`.
     since_ms: u64,
     /// Whether this node was current at some time since then. From that time on, it has all that the client has heard
@@ -80,7 +82,8 @@ struct Session {
 /// Everything that decides what a client hears, apart from the names that exist.
 #[derive(PartialEq, Eq)]
 struct Outlook {
-    /// The number of changes of accounts, and the caller. It is `None` while clients need no login.
+    from: Caller,
+    /// The number of changes of accounts, and the caller. It is `None` while the client needs no login.
     rights: Option<(u64, Option<Admitted>)>,
     was_current: bool,
     /// Whether this node has compared its ephemeral instances with those of a peer, or needn't.
@@ -106,6 +109,7 @@ pub(crate) fn open(
         app: Arc::clone(app),
         watcher: app.push.watchers().open(network_of(peer)),
         caller: Box::new(caller),
+        from: admitted.caller(),
         since_ms: app.clock.now_ms(),
         was_current: AtomicBool::new(admitted.standing() == Standing::Current),
     });
@@ -124,14 +128,14 @@ pub(crate) async fn watch(
     claimed: impl Iterator<Item = Option<Name>>,
     is_initializing: bool,
 ) -> Result<Outcome> {
-    let Session { app, watcher, was_current, .. } = &*watches.session;
+    let Session { app, watcher, was_current, from, .. } = &*watches.session;
     check_serving(app, admitted, pattern.kind)?;
     was_current.fetch_or(admitted.standing() == Standing::Current, Ordering::Relaxed);
     let (mut names, mut strangers, caller) = (BTreeSet::new(), 0, (watches.session.caller)());
     for name in claimed.take(MAX_NAMES + 1) {
         match name.filter(|name| is_matched(pattern, name)) {
             // The client would hear nothing of a name that it may not read, so that gets no memory.
-            Some(name) => names.extend(may_read(app, caller.as_ref(), &name).then_some(name)),
+            Some(name) => names.extend(may_read(app, caller.as_ref(), *from, &name).then_some(name)),
             None => strangers += 1,
         }
     }
@@ -243,8 +247,9 @@ impl Session {
     async fn search(&self, pattern: &Arc<Pattern>) -> Result<bool> {
         let (app, watcher, pattern) = (Arc::clone(&self.app), Arc::clone(&self.watcher), Arc::clone(pattern));
         let caller = (self.caller)();
+        let from = self.from;
         let work = move || {
-            let is_wanted = |name: &Name| is_matched(&pattern, name) && may_read(&app, caller.as_ref(), name);
+            let is_wanted = |name: &Name| is_matched(&pattern, name) && may_read(&app, caller.as_ref(), from, name);
             let found = candidates(&app, &pattern).filter(is_wanted).take(MAX_NAMES + 1).collect();
             let has_room = watcher.compare(&pattern, found);
             if !has_room {
@@ -270,8 +275,9 @@ impl Session {
         };
         // The standing and the address of a caller don't matter for the rights.
         let caller = || (self.caller)().map(|caller| caller.with_standing(Standing::Unsure).at(self.watcher.peer));
-        let rights = app.auth.is_enabled().then(|| (app.registry.settings().account_changes(), caller()));
-        Outlook { rights, was_current, has_compared, has_all_services, has_doubt: has_doubt(app) }
+        let needs_login = callers::needs_login(app, self.from, Area::Clients);
+        let rights = needs_login.then(|| (app.registry.settings().account_changes(), caller()));
+        Outlook { from: self.from, rights, was_current, has_compared, has_all_services, has_doubt: has_doubt(app) }
     }
 }
 
@@ -279,7 +285,7 @@ impl Outlook {
     /// Returns what the client may hear about a name. A client that gets its first names has no later knowledge that
     /// they could undo.
     fn find(&self, app: &App, name: &Name, is_first: bool) -> Finding {
-        if self.rights.as_ref().is_some_and(|(_, caller)| !may_read(app, caller.as_ref(), name)) {
+        if self.rights.as_ref().is_some_and(|(_, caller)| !may_read(app, caller.as_ref(), self.from, name)) {
             return Finding::Forbidden;
         }
         let (exists, is_sure) = match name {
@@ -327,8 +333,8 @@ fn candidates(app: &App, pattern: &Pattern) -> impl Iterator<Item = Name> {
     services.map(|service| Name::Service(service.key().clone())).chain(configurations)
 }
 
-/// Whether the caller of an earlier request may read `name` now.
-fn may_read(app: &App, caller: Option<&Admitted>, name: &Name) -> bool {
+/// Whether the caller of an earlier request may read `name` now, on the machine `from`.
+fn may_read(app: &App, caller: Option<&Admitted>, from: Caller, name: &Name) -> bool {
     let access = match name {
         Name::Service(_) => READ,
         Name::Configuration(_) => Access::Configuration(Action::Read),
@@ -338,5 +344,5 @@ fn may_read(app: &App, caller: Option<&Admitted>, name: &Name) -> bool {
         Name::Configuration(key) => Names::of_configuration(key),
     };
     let credentials = || caller.map_or(Credentials::None, Admitted::credentials);
-    would_admit(app, Need { status: None, area: Area::Clients, access }, credentials, names)
+    would_admit(app, Need { status: None, from, area: Area::Clients, access }, credentials, names)
 }

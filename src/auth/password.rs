@@ -53,6 +53,8 @@ pub(crate) struct Attempt {
     /// Whether the request also contains a valid token of the same user. Such a request is never refused because of
     /// earlier wrong passwords: somebody with a token has no need to guess a password.
     pub is_logged_in: bool,
+    /// Whether an application on the caller's machine needs a login.
+    pub is_needed: bool,
 }
 
 /// Checks passwords and remembers the results, so that a repeated password needs no slow comparison. A result is
@@ -217,7 +219,14 @@ mod tests {
     fn from(address: u8, password: &str, stored_hash: Option<&str>) -> Attempt {
         let source = Source::new(IpAddr::from([10, 0, 0, address]), false);
         let (user, password) = ("u".into(), password.into());
-        Attempt { user, password, stored_hash: stored_hash.map(Into::into), source, is_logged_in: false }
+        Attempt {
+            user,
+            password,
+            stored_hash: stored_hash.map(Into::into),
+            source,
+            is_logged_in: false,
+            is_needed: true,
+        }
     }
 
     #[test]

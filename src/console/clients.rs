@@ -19,7 +19,6 @@ use crate::api::survey::Question;
 use crate::api::survey::clients::{Connection, Visible};
 use crate::api::survey::machines::{CONNECTIONS_AT_ONCE, Machines, Page};
 use crate::api::survey::users::{Used, User};
-use crate::auth::Area;
 use crate::auth::access::READ_ALL;
 use crate::model::address::{Host, ip_in};
 use crate::model::pattern::Part;
@@ -40,7 +39,7 @@ fn wanted(view: &View) -> Machines {
     let has_idle = view.may_for(READ_ALL, &ServiceKey::new("*", ""));
     Machines {
         visible: Visible { namespace: view.namespace.as_str().into(), has_idle },
-        reader: view.user.clone().filter(|_| view.app.auth.guards(Area::Console)),
+        reader: view.user.clone().filter(|_| view.needs_login()),
         only: view.params().given("ip").map(host_in),
         // A machine may match by a client of another member, so no peer can filter by itself.
         limit: if filter(view).is_empty() { needed_rows(view) } else { usize::MAX },

@@ -22,6 +22,7 @@ use crate::http::call::Call;
 use crate::http::params::Params;
 use crate::model::labels::Labels;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
+use crate::net::proxy::Caller;
 
 /// The input of every function that draws a part of a page: the node's data, the user, and the parameters in the URL of
 /// the page. A view borrows nothing from the request, because another thread draws the page.
@@ -39,6 +40,7 @@ pub(super) struct View {
     pub(super) theme: Option<&'static str>,
     /// The name of the user who is logged in.
     pub(super) user: Option<Arc<str>>,
+    from: Caller,
     /// Host and port of this node as the browser reaches it.
     pub(super) host: String,
     /// What the members have answered to the question of the page, if it has one.
@@ -64,9 +66,10 @@ impl View {
             words: language(call.headers),
             page,
             namespace: call.namespace().to_owned(),
-            labels: Sight::of_visitor(call.app, user.clone()).labels(),
+            labels: Sight::of_visitor(call.app, call.from, user.clone()).labels(),
             theme,
             user,
+            from: call.from,
             host: host(call),
             survey: Survey::default(),
             admitted: None,
@@ -81,7 +84,12 @@ impl View {
 
     /// Returns what the user may know about the namespaces.
     pub(super) fn sight(&self) -> Sight<'_> {
-        Sight::of_visitor(&self.app, self.user.clone())
+        Sight::of_visitor(&self.app, self.from, self.user.clone())
+    }
+
+    /// Whether the visitor needs a login for the console, so that their rights count.
+    pub(super) fn needs_login(&self) -> bool {
+        api::admit::callers::needs_login(&self.app, self.from, Area::Console)
     }
 
     pub(super) fn console(&self) -> &Console {
@@ -157,21 +165,21 @@ impl View {
     /// Returns true if the API would grant the user this access to the service or namespace in the address of the page.
     /// Pages leave out the buttons and links for which this returns false.
     pub(super) fn may(&self, access: Access) -> bool {
-        self.app.auth.allows(&self.app, self.user.as_deref(), access, &self.params())
+        self.app.auth.allows(&self.app, self.from, self.user.as_deref(), access, &self.params())
     }
 
     /// Returns true if the API would grant the user this access to `service`.
     pub(super) fn may_for(&self, access: Access, service: &ServiceKey) -> bool {
         let names = [("namespaceId", &*service.namespace), ("serviceName", &*service.name)];
         let query = Serializer::new(String::new()).extend_pairs(names).finish();
-        self.app.auth.allows(&self.app, self.user.as_deref(), access, &Params::of_query(Some(&query)))
+        self.app.auth.allows(&self.app, self.from, self.user.as_deref(), access, &Params::of_query(Some(&query)))
     }
 
     /// Returns true if the user may read at least one service in `namespace`. If not, the pages show neither the
     /// services of this namespace nor their number.
     pub(super) fn may_look_into(&self, namespace: &str) -> bool {
         let may = |user| api::accounts::may_look_into(&self.app, user, namespace);
-        !self.app.auth.guards(Area::Console) || self.user.as_deref().is_some_and(may)
+        !self.needs_login() || self.user.as_deref().is_some_and(may)
     }
 
     /// Returns true if the user may change the service in the address of the page. If the address names no service, the

@@ -43,7 +43,7 @@ words! {
     auth_off: "Authentication is off." / "未开启鉴权。";
     clients_open: "Authentication is off for applications." / "未对应用开启鉴权。";
     clients_open_effect: "They can read, change and delete instances and configurations, and so can anyone who reaches this port." / "应用以及任何能访问此端口的人无需登录即可读取、修改和删除实例与配置。";
-    undecided_effect: "Only this machine and the networks in nacre.auth.anonymous-from can use the server." / "只有本机和 nacre.auth.anonymous-from 中的网络可以使用此服务器。";
+    bounded_effect: "Only this machine and the networks in nacre.auth.anonymous-from can use the server without a login." / "只有本机和 nacre.auth.anonymous-from 中的网络无需登录即可使用此服务器。";
     auth_off_effect: "Anyone who can reach this port can read, change and delete all instances, services, configurations and namespaces, and change this server's settings." / "任何能访问此端口的人都可以读取、修改和删除所有实例、服务、配置和命名空间，并修改此服务器的设置。";
     configuration_count: "Configurations" / "配置数";
     configurations: "Configurations" / "配置列表";

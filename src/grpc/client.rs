@@ -1,7 +1,7 @@
 //! Holds what a node knows about one connected client.
 
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use super::configuration::Listening;
 use super::payload::Payload;
 use super::watches::Watching;
 use crate::api::Admitted;
+use crate::api::admit::callers::Verdict;
 use crate::api::misses::Asker;
 use crate::model::address::ip_of;
 use crate::model::{Metadata, is_app_name};
@@ -66,10 +67,8 @@ pub(crate) struct Client {
     is_asked: AtomicBool,
     /// Whether the client has sent anything since the last roll call, see `api::kit::recovery`.
     pub(super) is_heard: AtomicBool,
-    /// Whether the node has refused the client's machine on this connection.
-    was_refused: AtomicBool,
-    /// Whether it has served that machine on this connection.
-    was_served: AtomicBool,
+    /// The verdicts that the client's machine has got on this connection, each as one bit.
+    verdicts: AtomicU8,
     /// Passes requests of this node to the stream that sends them. `None` if the client has no open stream.
     requests: Mutex<Option<mpsc::Sender<Payload>>>,
     next_request: AtomicU64,
@@ -94,8 +93,7 @@ impl Client {
             heard_ms: AtomicU64::new(now_ms),
             is_asked: AtomicBool::new(false),
             is_heard: AtomicBool::new(false),
-            was_refused: AtomicBool::new(false),
-            was_served: AtomicBool::new(false),
+            verdicts: AtomicU8::new(0),
             requests: Mutex::default(),
             next_request: AtomicU64::new(1),
         }
@@ -155,14 +153,14 @@ impl Client {
         self.caller.lock().clone()
     }
 
-    /// Records whether the node serves the client's machine, for a request or a push.
-    pub(super) fn note_verdict(&self, is_served: bool) {
-        if is_served { &self.was_served } else { &self.was_refused }.store(true, Ordering::Relaxed);
+    /// Records what the node does with the client's machine, for a request or a push.
+    pub(super) fn note_verdict(&self, verdict: Verdict) {
+        self.verdicts.fetch_or(1 << verdict as u8, Ordering::Relaxed);
     }
 
-    /// Whether the connection has got the opposite of this verdict.
-    pub(super) fn had_other_verdict(&self, is_served: bool) -> bool {
-        if is_served { &self.was_refused } else { &self.was_served }.load(Ordering::Relaxed)
+    /// Whether the connection has got another verdict than this one.
+    pub(super) fn had_other_verdict(&self, verdict: Verdict) -> bool {
+        self.verdicts.load(Ordering::Relaxed) & !(1 << verdict as u8) != 0
     }
 
     /// Records that a message of the client has arrived at `now_ms`.

@@ -102,7 +102,7 @@ impl Grpc {
     /// libraries repeat their registrations and subscriptions.
     fn follow_decision(&self) {
         for client in self.all_clients() {
-            if client.had_other_verdict(callers::is_served(&self.app, client.conn.origin().caller())) {
+            if client.had_other_verdict(callers::verdict(&self.app, client.conn.origin().caller())) {
                 client.conn.close();
             }
         }

@@ -20,6 +20,7 @@ use crate::error::{self, Error};
 use crate::model::client::ClientId;
 use crate::model::watch::Kind;
 use crate::net::budget::Charge;
+use crate::net::proxy::Caller;
 use crate::wire::grpc::head::Head;
 use crate::wire::grpc::{self as messages, Request, done, failure, success};
 use crate::wire::json::Fields;
@@ -235,22 +236,27 @@ impl Grpc {
         let (kind, request) = (payload.kind(), &head.request);
         // The connection of a refused machine is accepted, because an application only shows why a request has failed.
         let caller = client.conn.origin().caller();
-        let verdict = callers::check(&self.app, caller);
-        client.note_verdict(verdict.is_ok());
-        verdict.map_err(|denial| Refusal { is_general: is_silent_at_denials(client, kind), ..denial.into() })?;
+        let verdict = callers::verdict(&self.app, caller);
+        client.note_verdict(verdict);
+        let told = |denial: Denial| Refusal { is_general: is_silent_at_denials(client, kind), ..denial.into() };
+        callers::check(&self.app, caller, verdict).map_err(told)?;
         let (answer_kind, access) = look_up(kind).ok_or_else(|| Refusal::unknown_type(kind))?;
         let is_watch = matches!(kind, WATCH_SERVICES | WATCH_CONFIGURATIONS);
         let is_agreed = is_watch
             || matches!(kind, QUERY | LISTEN | PUBLISH | REMOVE | "PersistentInstanceRequest" | "ServiceListRequest");
-        let decide = || self.admit(access, payload, request);
+        let decide = || self.admit(caller, access, payload, request);
         let decision = match decide() {
             decision if !admit::needs_leader(&self.app, &decision, is_agreed) => decision,
             _ => Box::pin(admit::as_current(&self.app, decide)).await?,
         };
-        if let Err(denial) = &decision {
-            Box::pin(self.note_denial(client, payload, head, denial)).await;
-        }
-        let admitted = decision?.at(client.conn.peer().ip()).sent_by(caller);
+        let admitted = match decision {
+            Ok(admitted) => admitted.at(client.conn.peer().ip()),
+            Err(denial) => {
+                Box::pin(self.note_denial(client, payload, head, &denial)).await;
+                let denial = callers::explain(&self.app, caller, Area::Clients, denial);
+                return Err(if matches!(denial, Denial::Foreign(_)) { told(denial) } else { denial.into() });
+            }
+        };
         client.note_caller(&admitted);
         client.note_app(payload);
         let admitted = admitted.since(begun);
@@ -299,7 +305,7 @@ impl Grpc {
         Ok(Payload::new("ServerCheckResponse", success(&request.request_id, fields)))
     }
 
-    fn admit(&self, access: Access, payload: &Payload, request: &Request) -> Result<Admitted, Denial> {
+    fn admit(&self, from: Caller, access: Access, payload: &Payload, request: &Request) -> Result<Admitted, Denial> {
         let status = if let Access::Naming(action, _) = access { Some(action) } else { None };
         let service = request.service();
         let names = |target| match target {
@@ -307,6 +313,6 @@ impl Grpc {
             _ => Names::of(&service),
         };
         let credentials = || Credentials::of_token(payload.header("accessToken"));
-        api::admit(&self.app, Need { status, area: Area::Clients, access }, credentials, names)
+        api::admit(&self.app, Need { status, from, area: Area::Clients, access }, credentials, names)
     }
 }

@@ -22,7 +22,7 @@ use super::calls::Calls;
 use super::client::{Client, Introduction};
 use super::frames::{MAX_MESSAGE_BYTES, Message, Reader, Writer};
 use super::payload::Payload;
-use crate::api::admit::callers;
+use crate::api::admit::callers::{self, Verdict};
 use crate::model::return_time::return_ms;
 use crate::net::proxy::FORWARDED_FOR;
 use crate::push::streams::ClientInfo;
@@ -182,9 +182,9 @@ impl Stream for Outgoing {
         if let Poll::Ready(request) = self.requests.poll_recv(cx) {
             return Poll::Ready(request.map(Message::from));
         }
-        if !callers::is_served(&self.grpc.app, self.client.conn.origin().caller()) {
+        if callers::verdict(&self.grpc.app, self.client.conn.origin().caller()) == Verdict::Refused {
             // Such a connection is closed before it is served again, so nothing has to wake this stream.
-            self.client.note_verdict(false);
+            self.client.note_verdict(Verdict::Refused);
             return Poll::Pending;
         }
         if let Poll::Ready(change) = self.grpc.poll_change(&self.client, cx) {

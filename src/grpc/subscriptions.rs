@@ -11,8 +11,10 @@ use super::client::Client;
 use super::frames::Message;
 use super::payload::Payload;
 use super::requests::{Call, Refusal};
+use crate::api::admit::callers;
 use crate::api::instances::lists::{self, DatedList, ListForm};
 use crate::api::subscriptions;
+use crate::auth::Area;
 use crate::push::streams::Topic;
 use crate::wire::grpc::{done, notification};
 
@@ -67,11 +69,14 @@ impl Grpc {
     /// Closes the connections that have subscribed or watched before logins were required, and have shown none since.
     /// They would never hear of a change again. Their clients connect again and repeat their requests with their tokens.
     pub(super) fn close_anonymous_subscribers(&self) {
-        if !self.app.auth.is_enabled() {
+        if !self.app.auth.has_logins() {
             return;
         }
         for client in self.all_clients() {
-            if (client.outbox.has_subscriptions() || client.watches().is_some()) && client.caller().is_none() {
+            if (client.outbox.has_subscriptions() || client.watches().is_some())
+                && client.caller().is_none()
+                && callers::needs_login(&self.app, client.conn.origin().caller(), Area::Clients)
+            {
                 tracing::info!(peer = %client.conn.peer(), "a subscriber has shown no login; its connection is closed");
                 client.conn.close();
             }
@@ -103,7 +108,13 @@ impl Grpc {
         topic: &Arc<Topic>,
         printed: Option<DatedList>,
     ) -> Option<Message> {
-        if !subscriptions::admit_list(&self.app, client.caller().as_ref(), &client.outbox, topic) {
+        if !subscriptions::admit_list(
+            &self.app,
+            client.caller().as_ref(),
+            client.conn.origin().caller(),
+            &client.outbox,
+            topic,
+        ) {
             return None;
         }
         let list = printed.or_else(|| self.list_for(client, topic))?;

@@ -25,7 +25,7 @@ use super::params::Params;
 use super::reply::Reply;
 use crate::api::accounts::Checked;
 use crate::api::accounts::directory::claim::{self, Claim};
-use crate::api::admit::{Admitted, Credentials, Denial, Need};
+use crate::api::admit::{Admitted, Credentials, Denial, Need, callers};
 use crate::api::current::{self, Standing};
 use crate::api::{self, App, accounts};
 use crate::auth::Area;
@@ -34,6 +34,7 @@ use crate::auth::lockout::Source;
 use crate::auth::password::Attempt;
 use crate::auth::{Auth, token};
 use crate::error::Result;
+use crate::net::proxy::Caller;
 
 /// The start of an `Authorization` header that carries a token. The token follows.
 const BEARER: &[u8] = b"Bearer ";
@@ -55,13 +56,20 @@ fn admit_with<'c>(
     credentials: impl FnOnce() -> Credentials<'c>,
 ) -> Result<Admitted, Denial> {
     let access = if access.is_open_for(&call.params) { Access::Open } else { access };
-    let is_of_console =
-        call.app.auth.guards(Area::Console) && (call.route.is_console_api || cors::is_of_console(call.headers));
-    let is_administration =
-        call.app.auth.has_logins() && call.route.is_administration.is_some_and(|is_one| is_one(&call.params));
-    let area = if is_administration { Area::Admin } else { call.route.area };
-    let area = if is_of_console { Area::Console } else { area };
-    api::admit(call.app, Need { status: None, area, access }, credentials, |target| target.names(&call.params))
+    let need = Need { status: None, from: call.from, area: area_of(call), access };
+    api::admit(call.app, need, credentials, |target| target.names(&call.params))
+}
+
+#[inline]
+fn area_of(call: &Call<'_>) -> Area {
+    let auth = &call.app.auth;
+    if auth.guards(Area::Console) && (call.route.is_console_api || cors::is_of_console(call.headers)) {
+        Area::Console
+    } else if auth.has_logins() && call.route.is_administration.is_some_and(|is_one| is_one(&call.params)) {
+        Area::Admin
+    } else {
+        call.route.area
+    }
 }
 
 fn credentials<'c>(call: &'c Call<'_>, access: Access) -> Credentials<'c> {
@@ -97,7 +105,7 @@ pub(super) async fn admit_slowly(
         let hash = is_member.then(stored_hash).flatten();
         match try_password(call, access, first).await? {
             Err(denial) if is_member && may_be_new(&denial) => wrong_for = (denial == Denial::NoLogin).then_some(hash),
-            decision => return decision.map_err(|denial| refusal(call, &denial)),
+            decision => return decision.map_err(|denial| refusal(call, denial)),
         }
     }
     let standing = current::standing(call.app).await;
@@ -108,7 +116,7 @@ pub(super) async fn admit_slowly(
         Err(denial) if may_be_new(&denial) && standing != Standing::Current && call.route.refusal_page.is_none() => {
             Err(Reply::error(&standing.refusal()))
         }
-        Err(denial) => Err(refusal(call, &denial)),
+        Err(denial) => Err(refusal(call, denial)),
     }
 }
 
@@ -137,10 +145,13 @@ fn logged(call: &Call<'_>, refusal: Reply) -> Reply {
     refusal
 }
 
-pub(crate) fn refusal(call: &Call<'_>, denial: &Denial) -> Reply {
+fn refusal(call: &Call<'_>, denial: Denial) -> Reply {
+    // A page offers the login form, so its visitor is not refused yet.
+    let is_page = call.route.refusal_page.is_some();
+    let denial = if is_page { denial } else { callers::explain(call.app, call.from, area_of(call), denial) };
     let reply = logged(call, Reply::forbidden(&denial.message(), call.path));
     match denial {
-        Denial::Rights(Refusal::Forbidden(needed)) => reply.naming_needed_right(needed),
+        Denial::Rights(Refusal::Forbidden(needed)) => reply.naming_needed_right(&needed),
         _ => reply,
     }
 }
@@ -153,9 +164,16 @@ impl Auth {
 
     /// Whether the console offers `user` something that needs the rights `access` with these parameters. `user` is
     /// `None` for a caller who is not logged in.
-    pub(crate) fn allows(&self, app: &App, user: Option<&str>, access: Access, params: &Params<'_>) -> bool {
+    pub(crate) fn allows(
+        &self,
+        app: &App,
+        from: Caller,
+        user: Option<&str>,
+        access: Access,
+        params: &Params<'_>,
+    ) -> bool {
         let is_form = access.changes(&hyper::Method::POST) && self.guards(Area::Admin);
-        let need = Need { status: None, area: if is_form { Area::Admin } else { Area::Console }, access };
+        let need = Need { status: None, from, area: if is_form { Area::Admin } else { Area::Console }, access };
         let login = || user.map(|user| accounts::login(app, user)).into();
         api::admit::would_admit(app, need, login, |target| target.names(params))
     }
@@ -169,6 +187,7 @@ impl Auth {
             stored_hash: accounts::stored_hash(call.app, user),
             source: Source::new(call.peer, cors::is_foreign(&call.app.live, call.method, call.headers)),
             is_logged_in: self.user(call).is_some_and(|known| *known == *user),
+            is_needed: callers::needs_login(call.app, call.from, Area::Clients),
         }
     }
 }

@@ -24,6 +24,7 @@ use crate::api::services::{self, Service};
 use crate::error::{Error, Result};
 use crate::model::settings::Switches;
 use crate::model::{DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey, group_end, joined};
+use crate::net::proxy::Caller;
 use crate::wire::agent::Agent;
 use crate::wire::number;
 
@@ -51,6 +52,8 @@ pub(crate) struct Call<'a> {
     pub switches: &'a Switches,
     /// The IP address of the client. Behind a proxy that is not trusted, this is the address of the proxy.
     pub peer: IpAddr,
+    /// The machine of the client, as far as that is proven. It decides whether a login is needed.
+    pub from: Caller,
     /// The proof that the request has been admitted. The router gives it to every handler, but not to a refusal page.
     pub caller: Option<Admitted>,
 }

@@ -42,6 +42,8 @@ const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const SET_BY_SCRIPTS: [&[u8]; 2] = [b"Bearer ", b"{"];
 /// The `User-Agent` header of every browser begins with this text.
 const BROWSER: &[u8] = b"Mozilla/";
+/// The public DNS has no names with these endings.
+const PRIVATE_ENDINGS: [&str; 3] = [".localhost", ".internal", ".svc.cluster.local"];
 
 /// Whether the request comes from the script of nacre's web console.
 pub(super) fn is_of_console(headers: &HeaderMap) -> bool {
@@ -94,12 +96,15 @@ pub(super) fn is_of_browser(headers: &HeaderMap) -> bool {
 }
 
 /// Whether a request names a host that matches none of the patterns `allowed`. The owner of a website can let its name lead
-/// to this node (DNS rebinding), and its pages then count as this node's own. Nobody can do that with an IP address.
+/// to this node (DNS rebinding), and its pages then count as this node's own. Nobody outside can do that with an IP
+/// address, a single label or one of the [`PRIVATE_ENDINGS`].
 pub(super) fn names_foreign_host(allowed: &[String], headers: &HeaderMap) -> bool {
     let is_allowed = |host: Authority| {
         let name = host.host().trim_end_matches('.').to_ascii_lowercase();
         let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-        is_address || allowed.iter().any(|pattern| matches(pattern, &name))
+        // With a dot at its end, a single label is a top-level domain, which has an owner.
+        let is_private = !host.host().contains('.') || PRIVATE_ENDINGS.iter().any(|ending| name.ends_with(ending));
+        is_address || is_private || allowed.iter().any(|pattern| matches(pattern, &name))
     };
     !hosts(headers).all(|host| Authority::try_from(host).is_ok_and(is_allowed))
 }

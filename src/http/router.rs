@@ -269,7 +269,8 @@ impl Router {
             conn.keep_body(params.decoded_bytes());
         }
         let (app, path, peer, caller) = (&self.app, uri.path(), conn.peer().ip(), None);
-        let mut call = Call { app, route, method, path, headers, params, body, switches, peer, caller };
+        let from = conn.origin().caller();
+        let mut call = Call { app, route, method, path, headers, params, body, switches, peer, from, caller };
         if route.is_for_monitors && route.path == discovery::ROOT {
             discovery::name_namespace(&mut call);
         }

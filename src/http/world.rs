@@ -215,7 +215,19 @@ impl World {
         let (method, path, caller) = (&Method::GET, "/", Some(Admitted::of_test(&self.app, "nacos")));
         let (switches, body) = (Switches::default(), Bytes::new());
         let (app, headers, switches, body) = (&self.app, &headers, &switches, &body);
-        look(&Call { app, route, method, path, headers, params, body, switches, peer, caller })
+        look(&Call {
+            app,
+            route,
+            method,
+            path,
+            headers,
+            params,
+            body,
+            switches,
+            peer,
+            from: crate::net::proxy::Caller::Local,
+            caller,
+        })
     }
 
     /// Answers requests on the loopback address until the test ends. Returns a client that connects from `ip`.

@@ -2,6 +2,7 @@
 //!
 //! | the node | needs |
 //! |---|---|
+//! | has a setting with which Nacos demands TLS or certificates | what nacre has in its place, or a decision against it |
 //! | has `nacre.auth.require-decision`, as in the image | a setting that lets other machines in |
 //! | has a peer on another machine | the same, because a client may turn to any member |
 //! | has peers and authentication | a server identity, because an address proves nothing |
@@ -89,7 +90,7 @@ pub(super) fn check_decision(config: &Config) -> Result<()> {
     if config.guards.requires_decision && config.serves_no_other_machine() {
         return Err(Error::Setup(format!("no setting says who may call this node; {WAYS_TO_DECIDE}")));
     }
-    Ok(())
+    config.check_demands()
 }
 
 /// Checks the listed members without starting the node. A single entry may be the node itself.

@@ -48,6 +48,10 @@ pub(super) fn auth(config: &Config) -> Result<Auth> {
 /// Lets new settings take effect. `options` must be those of `config`.
 pub(super) fn apply(config: &Config, options: Options, app: &App) -> Result<()> {
     bar_public_password(config, &app.auth);
+    // Networks that take the place of logins must count before these end.
+    if config.is_bounded() && !config.auth.enabled {
+        app.callers.set(config);
+    }
     app.auth.replace(options, &areas(config))?;
     token_keys::follow_settings(config, &app.auth);
     lapse::follow(app, config);

@@ -28,9 +28,10 @@ pub(super) struct DnsSockets {
 
 impl DnsSockets {
     pub(super) fn bind(config: &Config, max_connections: usize) -> Result<Self> {
-        let (tcp, udp) = listener::bind_with_udp(config.bind, config.dns.port).map_err(|error| {
-            Error::Setup(format!("{error}; {PORT_KEY} sets another port for DNS, and mDNS often has 5353"))
-        })?;
+        let (tcp, udp) =
+            listener::bind_with_udp(config.dns.bind.or(config.bind), config.dns.port).map_err(|error| {
+                Error::Setup(format!("{error}; {PORT_KEY} sets another port for DNS, and mDNS often has 5353"))
+            })?;
         Ok(Self { udp, tcp, max_connections })
     }
 }

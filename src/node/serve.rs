@@ -231,7 +231,7 @@ fn announce(listener: &TcpListener, app: &App, config: &Config) {
     let host =
         if config.bind.is_some_and(|ip| !ip.is_unspecified()) { address.clone() } else { app.members.own().address() };
     tracing::info!("the console is at {}://{host}{}/ (TLS: {})", scheme(config), app.context, config.tls_in_words());
-    if !config.is_decided() {
+    if config.is_bounded() && !config.auth.enabled {
         let (logins, callers) = (config.logins_in_words(), config.callers_in_words());
         tracing::info!("authentication is {logins}, and the node serves {callers}");
     } else if app.auth.has_logins() || address.starts_with("127.") || address.starts_with("[::1]") {

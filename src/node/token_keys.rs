@@ -26,8 +26,6 @@ use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::TOKEN_LOANS;
 use crate::wire::json;
 
-/// The lender of a key that is configured but doesn't sign. The other members probably sign with it.
-const SETTINGS: &str = "settings";
 /// The end of a loan moves in steps of this many seconds, so that the file is seldom written.
 const STEP_S: u64 = 3_600;
 /// The time after which an exchange is repeated.
@@ -44,13 +42,25 @@ struct Stored {
     /// Whether the node ran alone.
     is_alone: bool,
     loans: BTreeMap<String, Loan>,
+    /// Whether the node would have signed with a configured key under any name. 0.8.0 preferred a key of its own to those
+    /// under the later names of Nacos.
+    #[serde(default)]
+    obeys_all_names: bool,
 }
 
 impl Stored {
     fn of(policy: &Policy, is_alone: bool) -> Self {
-        let mut loans = policy.keyring.loans();
-        loans.remove(SETTINGS);
-        Self { signer: digest(&policy.keyring.signing), is_alone, loans }
+        Self { signer: digest(&policy.keyring.signing), is_alone, loans: policy.keyring.loans(), obeys_all_names: true }
+    }
+
+    /// Whether the node ran alone, and is a member with `config`.
+    fn has_grown(&self, config: &Config) -> bool {
+        self.is_alone && !config.standalone
+    }
+
+    /// Whether the key in `config` may have been there all along, although it has not signed.
+    fn has_ignored_key(&self, config: &Config) -> bool {
+        !self.obeys_all_names && config.has_token_key_of_later_name()
     }
 
     fn read(data_dir: &Path) -> Option<Self> {
@@ -90,11 +100,12 @@ pub(super) fn restore(config: &Config, auth: &Auth) {
         }
         // At any other time, whoever replaces a key wants its tokens to end. A replaced key stays in the folder and in
         // backups, so only this file proves that it has signed until now.
-        Some(stored) if stored.is_alone && !config.standalone => {
+        Some(stored) if stored.has_grown(config) || stored.has_ignored_key(config) => {
             if let Some(key) = stored_key(dir).filter(|key| digest(key) == stored.signer) {
+                stored.loans.into_iter().for_each(|(lender, loan)| policy.borrow_key(&lender, Some(loan)));
                 let until_s = now_s().saturating_add(config.auth.token_ttl_s);
                 policy.borrow_key(OWN, Some(Loan { key, until_s }));
-                if config.auth.identity.is_some() {
+                if config.standalone || config.auth.identity.is_some() {
                     tracing::info!("this node has a new token key; its earlier tokens count until they expire");
                 } else {
                     tracing::warn!(
@@ -108,14 +119,12 @@ pub(super) fn restore(config: &Config, auth: &Auth) {
     follow_settings(config, auth);
 }
 
-/// Lets a member accept the key in its settings even if it signs with its own, and records which key signs.
+/// Records which key signs.
 pub(super) fn follow_settings(config: &Config, auth: &Auth) {
     if !config.has_logins() {
         return;
     }
     let (policy, dir) = (auth.policy(), &config.data_dir);
-    let key = config.unused_token_key().filter(|_| !config.standalone);
-    policy.borrow_key(SETTINGS, key.map(|key| Loan { key, until_s: u64::MAX }));
     let (now, before) = (Stored::of(&policy, config.standalone), Stored::read(dir));
     if before.map_or_else(|| stored_key(dir).is_some(), |before| before != now) {
         now.write(dir);

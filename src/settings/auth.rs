@@ -23,6 +23,7 @@ pub(super) const TTL_KEY: &str = "nacos.core.auth.default.token.expire.seconds";
 pub(crate) const ENABLED_KEY: &str = "nacos.core.auth.enabled";
 pub(crate) const CONSOLE_KEY: &str = "nacos.core.auth.console.enabled";
 pub(crate) const ADMIN_KEY: &str = "nacos.core.auth.admin.enabled";
+pub(crate) const NETWORKS_KEY: &str = "nacre.auth.anonymous-from";
 pub(super) const TYPE_KEY: &str = "nacos.core.auth.system.type";
 pub(super) const CACHING_KEY: &str = "nacos.core.auth.caching.enabled";
 pub(super) const HEADER_KEY: &str = "nacos.core.auth.server.identity.key";
@@ -96,11 +97,11 @@ settings! {
         pub(crate) console: bool = live(CONSOLE_KEY, "false"), boolean;
         /// Whether the API needs a login, except for what applications use.
         pub(crate) admin: bool = live(ADMIN_KEY, "false"), boolean;
-        /// The host names under which browsers may use the node, in lower case. On a decided node, an empty list allows
-        /// all names.
+        /// The host names under which browsers may use the node, in lower case. An empty list allows all names,
+        /// unless the address of a machine is what lets it in.
         pub(crate) hosts: Vec<String> = live("nacre.http.allowed-hosts", ""), host_names;
-        /// The networks that an undecided node serves besides its own machine.
-        pub(crate) anonymous_from: Vec<IpNet> = live("nacre.auth.anonymous-from", ""), networks;
+        /// The only networks that may call without a login, besides the node's own machine.
+        pub(crate) anonymous_from: Vec<IpNet> = live(NETWORKS_KEY, ""), networks;
         /// Whether a node that would serve no other machine refuses to start.
         pub(crate) requires_decision: bool = live("nacre.auth.require-decision", "false"), boolean;
     }
@@ -188,8 +189,13 @@ impl Config {
     }
 
     /// Whether a setting says who may call the node.
-    pub(crate) fn is_decided(&self) -> bool {
+    fn is_decided(&self) -> bool {
         self.auth.enabled || self.is_set(ENABLED_KEY) || self.guards.console && self.guards.admin
+    }
+
+    /// Whether the address of a machine limits what it may do without a login.
+    pub(crate) fn is_bounded(&self) -> bool {
+        !self.is_decided() || !self.guards.anonymous_from.is_empty()
     }
 
     pub(crate) fn serves_no_other_machine(&self) -> bool {
@@ -202,10 +208,9 @@ impl Config {
         if token_key::is_public(key) { None } else { Some(key) }
     }
 
-    /// Returns a good key for tokens that is set, although the node goes on signing with its own.
-    pub(crate) fn unused_token_key(&self) -> Option<Vec<u8>> {
-        let Secret(text) = &self.settings.iter().find(|setting| setting.key.name == TOKEN_KEY)?.text;
-        token_key::parse(text).ok().filter(|key| self.auth.token_key.is_none() && !token_key::is_public(key))
+    /// Whether the key for tokens is set under a name that is not its own.
+    pub(crate) fn has_token_key_of_later_name(&self) -> bool {
+        self.settings.iter().any(|setting| setting.key.name == TOKEN_KEY && setting.has_other_name())
     }
 }
 
@@ -226,20 +231,14 @@ impl AuthProperties {
             return Ok(None);
         }
         let name = format!("the key for tokens ({})", sources.source(TOKEN_KEY));
-        // Clients hold tokens of the stored key, and a key under a later name of Nacos must not lock them out.
-        if sources.has_other_name(TOKEN_KEY) && own_key.exists() {
-            let file = own_key.display();
-            sources.warnings.push(format!(
-                "{name} is ignored, because clients may hold tokens of the node's own key; delete {file} to use it"
-            ));
-            return Ok(None);
-        }
         let key = token_key::parse(&self.token_key).map_err(|allowed| sources.refuse(TOKEN_KEY, &allowed))?;
+        // The files of Nacos' later versions come with a public key, which must not replace a key that the node has made.
+        let is_left_over = sources.has_other_name(TOKEN_KEY) && own_key.exists();
         if !token_key::is_public(&key) {
             sources.warnings.extend(token_key::weakness(&self.token_key, &key).map(|fault| format!("{name} {fault}")));
-        } else if self.allow_public {
+        } else if self.allow_public && !is_left_over {
             sources.warnings.push(format!("{name} is public, so everybody can log in as anybody; replace it"));
-        } else if self.enabled {
+        } else if self.enabled && !is_left_over {
             let allowed = format!("a key of your own, because everybody knows this one{}", how_to_allow());
             return Err(sources.refuse(TOKEN_KEY, &allowed));
         } else {

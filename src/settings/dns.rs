@@ -1,5 +1,7 @@
 //! Reads the settings of the DNS server. Those that begin with `nacos.` have the same meaning in Nacos.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
 
 use super::keys::{key, live, settings};
@@ -18,6 +20,8 @@ settings! {
     /// Whether the node answers queries by DNS, about which names, and to whom.
     pub(crate) struct DnsSettings {
         pub(crate) is_enabled: bool = key(ENABLED_KEY, "false"), value::boolean;
+        /// The address for UDP and TCP, if it is not that of the other ports.
+        pub(crate) bind: Option<IpAddr> = key("nacos.naming.dns.bind-address", ""), value::bind;
         /// The port for UDP and TCP; 0 lets the system choose.
         pub(crate) port: u16 = key(PORT_KEY, "5353"), value::whole(0, 65_535);
         /// The domain below which the services are, in lower case and without a dot at either end.

@@ -2,8 +2,9 @@
 //!
 //! A file made for Nacos has dozens of names that mean nothing here, such as those of its database. They are only listed
 //! ([`Config::unused`](super::Config::unused)), so that the warnings stay few enough to be read. A warning is for a name
-//! from which its author expects something that nacre doesn't do, for one that Nacos doesn't have either, and for
-//! every unknown one about logins. An unknown name that begins with `nacre.` is an error.
+//! from which its author expects something that nacre doesn't do, for one beside the properties of a feature that nacre
+//! has, for one that Nacos doesn't have either, and for every unknown one about logins.
+//! An unknown name that begins with `nacre.` is an error.
 //!
 //! When an editor wraps a long secret, its rest reads like the name of a property. So a *stray* line, which doesn't look
 //! like a property, is only named by its number.
@@ -67,7 +68,17 @@ pub(super) struct Expectation {
     pub(super) advice: &'static str,
 }
 
-pub(super) const EXPECTATIONS: [Expectation; 17] = [
+pub(super) const EXPECTATIONS: [Expectation; 19] = [
+    Expectation {
+        names: "nacos.naming.dns.namespace",
+        harmless: &["public"],
+        advice: "a DNS name without a namespace is in public; see nacre.dns.namespaces",
+    },
+    Expectation {
+        names: "nacos.naming.dns.forward",
+        harmless: &["false"],
+        advice: "DNS only answers for services; let your resolver forward that domain to nacre",
+    },
     Expectation {
         names: "nacos.plugin.auth.oidc.authorization nacos.core.auth.plugin.oidc.authorization",
         harmless: &["5000"],
@@ -87,7 +98,7 @@ pub(super) const EXPECTATIONS: [Expectation; 17] = [
     Expectation {
         names: "server.ssl.client-auth nacos.remote.server.rpc.tls.mutualAuth",
         harmless: &["false", "none"],
-        advice: "nacre doesn't ask clients for certificates; use authentication",
+        advice: "nacre asks no client for a certificate; a demand for one stops the start unless authentication is on",
     },
     Expectation {
         names: "nacos.remote.server.rpc.tls.compatibility",
@@ -287,6 +298,14 @@ impl Report {
         }
         let variables = VARIABLES.iter().map(|variable| variable.name).filter(|_| is_variable);
         let (nearest, distance) = nearest(&name, names::all().chain(variables));
+        if distance > MAX_TYPING_ERRORS
+            && !is_about_logins
+            && let Some(family) = family_of(&name)
+        {
+            self.unknown += 1;
+            self.warnings.push(format!("{} has no effect, unlike other properties {family}*", placed(&name, source)));
+            return;
+        }
         if distance > MAX_TYPING_ERRORS && !is_about_logins && (is_foreign || (is_variable && !protects(&name))) {
             self.unused.push(name);
             return;
@@ -298,6 +317,15 @@ impl Report {
             _ => format!("{name} is unknown and ignored; the nearest known name is {nearest}"),
         });
     }
+}
+
+/// Returns the beginning that a name shares with a property of Nacos that nacre has, such as `nacos.naming.dns.`. A shorter
+/// beginning stands for a whole module of Nacos, and for no feature.
+fn family_of(name: &str) -> Option<&'static str> {
+    let beginnings = names::all().filter_map(|known| known.get(..=known.rfind('.')?));
+    beginnings
+        .filter(|family| family.starts_with("nacos.") && family.matches('.').count() > 2)
+        .find(|family| begins_with_any(name, family))
 }
 
 /// Whether somebody may expect that a name of Nacos changes who can log in or what they may do.

@@ -80,7 +80,7 @@ impl Setting {
     }
 
     /// Whether the property was set under a name of Nacos 2.x, 3.x or the container image, and not under its own.
-    fn has_other_name(&self) -> bool {
+    pub(super) fn has_other_name(&self) -> bool {
         let is_other = |name: &str| canonical(name) != canonical(self.key.name);
         is_other(self.name) || matches!(&self.source, Source::Environment(variable) if is_other(variable))
     }

@@ -41,8 +41,9 @@ impl Config {
     pub(crate) fn callers_in_words(&self) -> String {
         let networks: Vec<String> = self.guards.anonymous_from.iter().map(ToString::to_string).collect();
         match &networks[..] {
-            _ if self.is_decided() => "all machines".to_owned(),
+            _ if !self.is_bounded() || self.auth.enabled => "all machines".to_owned(),
             [] => "only this machine".to_owned(),
+            _ if self.has_logins() => format!("this machine and {}, and others only with a login", networks.join(", ")),
             _ => format!("only this machine and {}", networks.join(", ")),
         }
     }

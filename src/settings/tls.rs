@@ -26,6 +26,8 @@ use crate::model;
 /// The property with the file of the certificate.
 pub(super) const CERTIFICATE_KEY: &str = "server.ssl.certificate";
 const PRIVATE_KEY_KEY: &str = "server.ssl.certificate-private-key";
+pub(super) const REQUIRED_KEY: &str = "nacre.tls.required";
+pub(super) const MEMBERS_REQUIRED_KEY: &str = "nacre.cluster.tls.required";
 const TRUST_KEY: &str = "nacre.cluster.tls.trust";
 /// Ends the message about a file that can't be used. Without an extension, OpenSSL may write a certificate of X.509
 /// version 1, which rustls refuses.
@@ -41,7 +43,7 @@ settings! {
         /// File with the private key of the certificate.
         private_key: String = live(PRIVATE_KEY_KEY, ""), value::text;
         /// Whether connections without TLS are refused.
-        is_required: bool = live("nacre.tls.required", "false"), boolean;
+        is_required: bool = live(REQUIRED_KEY, "false"), boolean;
     }
 }
 
@@ -50,7 +52,7 @@ settings! {
     pub(super) struct MemberTlsProperties {
         /// File with the certificates of authorities or of members; blank for no TLS between members.
         trust: String = live(TRUST_KEY, ""), value::text;
-        is_required: bool = live("nacre.cluster.tls.required", "false"), boolean;
+        is_required: bool = live(MEMBERS_REQUIRED_KEY, "false"), boolean;
     }
 }
 

@@ -1,23 +1,34 @@
-//! Decides which machines may call an *undecided* node, which is one without a setting that says who may call.
+//! Decides which machines may call without a login.
 //!
-//! Such a node only serves its own machine and the networks in `nacre.auth.anonymous-from`. Every transport asks
-//! [`check`] before it reads a request, and [`is_served`] before it pushes. The log and the node alert `refused` name the
-//! refused callers, and `registry::hearing` learns of them, so that their restored instances stay listed.
+//! A node is *bounded* while `nacre.auth.anonymous-from` names networks, and while it is *undecided*, which means that no
+//! setting says who may call. A machine that is neither the node's own nor in these networks is then *unlisted*:
+//!
+//! | the node has | an unlisted machine |
+//! |---|---|
+//! | networks, and logins in any area | needs a login in every area |
+//! | anything else | is refused |
+//!
+//! Every transport asks [`check`] before it reads a request, and for the [`verdict`] before it pushes. The log and the node
+//! alert `refused` name the refused callers, and `registry::hearing` learns of them, so that their restored instances stay
+//! listed.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ipnet::IpNet;
+use itertools::Itertools as _;
 use parking_lot::{Mutex, RwLock};
 
 use super::{Closed, Denial};
 use crate::api::App;
 use crate::api::accounts::lapse;
+use crate::auth::Area;
+use crate::auth::token::TokenError;
 use crate::model::address::{ip_of, is_within};
 use crate::model::status::ServerStatus;
 use crate::net::proxy::{Caller, is_own_address};
 use crate::settings::Config;
-use crate::settings::auth::WAYS_TO_DECIDE;
+use crate::settings::auth::{NETWORKS_KEY, WAYS_TO_DECIDE};
 
 /// The log and the alert name at most this many callers at a time.
 const MAX_NAMED: usize = 16;
@@ -26,9 +37,18 @@ const LOG_PAUSE_MS: u64 = 60_000;
 /// The alert names a caller for this many ms after its latest line in the log.
 const MEMORY_MS: u64 = 600_000;
 
+/// What the node does with the requests of a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// It only needs a login for the areas that ask everybody for one.
+    Served,
+    NeedsLogin,
+    Refused,
+}
+
 /// Who may call this node, and who has tried in vain.
 pub(crate) struct Callers {
-    is_undecided: AtomicBool,
+    is_bounded: AtomicBool,
     networks: RwLock<Vec<IpNet>>,
     /// The refused callers, each with the time of its latest line in the log, in ms.
     refused: Mutex<Vec<(Caller, u64)>>,
@@ -39,7 +59,7 @@ pub(crate) struct Callers {
 impl Callers {
     pub(in crate::api) fn new(config: &Config) -> Self {
         Self {
-            is_undecided: AtomicBool::new(!config.is_decided()),
+            is_bounded: AtomicBool::new(config.is_bounded()),
             networks: RwLock::new(config.guards.anonymous_from.clone()),
             refused: Mutex::default(),
             has_refused: AtomicBool::new(false),
@@ -47,19 +67,25 @@ impl Callers {
     }
 
     #[inline]
-    pub(crate) fn is_undecided(&self) -> bool {
-        self.is_undecided.load(Ordering::Acquire)
+    pub(crate) fn is_bounded(&self) -> bool {
+        self.is_bounded.load(Ordering::Acquire)
     }
 
     /// Whether the node serves no other machine at all.
     pub(crate) fn are_all_local(&self) -> bool {
-        self.is_undecided() && self.networks.read().is_empty()
+        self.is_bounded() && self.networks.read().is_empty()
+    }
+
+    /// Takes over the networks of `config`, and whether they bound the node.
+    pub(crate) fn set(&self, config: &Config) {
+        self.networks.write().clone_from(&config.guards.anonymous_from);
+        self.is_bounded.store(config.is_bounded(), Ordering::Release);
     }
 
     /// Whether the settings let another machine in. It is `None` if its address is unknown.
     fn allow(&self, ip: Option<IpAddr>) -> bool {
         let networks = self.networks.read();
-        !self.is_undecided()
+        !self.is_bounded()
             || ip
                 .map_or_else(|| networks.iter().any(|network| network.prefix_len() == 0), |ip| is_within(&networks, ip))
     }
@@ -67,9 +93,9 @@ impl Callers {
 
 /// Lets the settings of a start or a reload take effect. Authentication must be in effect before.
 pub(crate) fn follow(app: &App, config: &Config) {
-    app.callers.networks.write().clone_from(&config.guards.anonymous_from);
-    app.callers.is_undecided.store(!config.is_decided(), Ordering::Release);
-    app.registry.hearing().refusals.end(|host| app.callers.allow(ip_of(host)), app.clock.now_ms());
+    app.callers.set(config);
+    let is_let_in = |host: &str| app.auth.is_enabled() || app.callers.allow(ip_of(host));
+    app.registry.hearing().refusals.end(is_let_in, app.clock.now_ms());
     if app.callers.are_all_local() {
         note_restored_machines(app);
     }
@@ -92,23 +118,62 @@ pub(crate) fn is_local(app: &App, caller: Caller) -> bool {
     }
 }
 
-/// Whether the node serves `caller`. Nothing is logged.
+/// Whether the bounds of the node, if it has any, let `caller` in.
 #[inline]
-pub(crate) fn is_served(app: &App, caller: Caller) -> bool {
-    caller == Caller::Local
-        || !app.callers.is_undecided()
-        || app.callers.allow(caller.address())
-        || is_local(app, caller)
+fn is_listed(app: &App, caller: Caller) -> bool {
+    let has = |ip| app.callers.allow(Some(ip)) || is_local(app, Caller::At(ip));
+    match caller {
+        Caller::Local => true,
+        _ if !app.callers.is_bounded() => true,
+        Caller::At(ip) => has(ip),
+        // Any machine can mark its request as forwarded, so that must give it nothing that it lacks by itself.
+        Caller::Behind(proxy) => app.callers.allow(None) && has(proxy),
+    }
 }
 
-/// Fails unless the node serves `caller`, who has sent a request.
+/// Returns what the node does with the requests of `caller`. Nothing is logged.
 #[inline]
-pub(crate) fn check(app: &App, caller: Caller) -> Result<(), Denial> {
-    if !is_served(app, caller) {
+pub(crate) fn verdict(app: &App, caller: Caller) -> Verdict {
+    if is_listed(app, caller) {
+        Verdict::Served
+    } else if app.auth.has_logins() && !app.callers.are_all_local() {
+        Verdict::NeedsLogin
+    } else {
+        Verdict::Refused
+    }
+}
+
+/// Whether `caller` needs a login for `area`. That is never so on a node without logins.
+#[inline]
+pub(crate) fn needs_login(app: &App, caller: Caller, area: Area) -> bool {
+    app.auth.guards(area) || app.auth.has_logins() && !is_listed(app, caller)
+}
+
+/// Fails unless a request may go on, whose `caller` has got this `verdict`.
+#[inline]
+pub(crate) fn check(app: &App, caller: Caller, verdict: Verdict) -> Result<(), Denial> {
+    if verdict == Verdict::Refused {
         return Err(refuse(app, caller));
     }
     let obstacle = lapse::obstacle(app);
     if obstacle.is_none() { Ok(()) } else { Err(Denial::Closed(Closed { status: ServerStatus::Down, obstacle })) }
+}
+
+/// Takes note of the final `denial` of a request, and returns what `caller` is told. If other machines need no login
+/// for this `area`, a missing one counts as a refusal of the machine, because the operator may have forgotten the list.
+pub(crate) fn explain(app: &App, caller: Caller, area: Area, denial: Denial) -> Denial {
+    if app.auth.guards(area) || is_listed(app, caller) {
+        return denial;
+    }
+    match denial {
+        Denial::NoLogin => refuse(app, caller),
+        // This may be a token that granted nothing. Its client must still recognize the text, and log in again.
+        Denial::Token(TokenError::OtherPassword) => {
+            refuse(app, caller);
+            denial
+        }
+        _ => denial,
+    }
 }
 
 #[cold]
@@ -120,13 +185,13 @@ fn refuse(app: &App, caller: Caller) -> Denial {
     if !app.callers.has_refused.swap(true, Ordering::Relaxed) {
         note_restored_machines(app);
     }
-    Denial::Foreign(caller)
+    Denial::Foreign(refusal(app, &[caller]))
 }
 
 /// Names a refused caller in the log and in the alert, unless they have just done so.
 pub(super) fn report(app: &App, caller: Caller) {
     if is_due(&mut app.callers.refused.lock(), &caller, app.clock.now_ms()) {
-        tracing::warn!("{}", refusal(&[caller]));
+        tracing::warn!("{}", refusal(app, &[caller]));
     }
 }
 
@@ -148,13 +213,20 @@ pub(in crate::api) fn forget(app: &App) {
 }
 
 /// Returns the text that tells the `callers` and the operator what to do.
-pub(super) fn refusal(callers: &[Caller]) -> String {
-    let names: Vec<String> = callers.iter().map(Caller::to_string).collect();
+fn refusal(app: &App, callers: &[Caller]) -> String {
+    let names = callers.iter().join(", ");
     let has_proxy = callers.iter().any(|caller| matches!(caller, Caller::Behind(_)));
     let of_proxy = if has_proxy { "; for networks, nacre.trusted-proxies must name the proxy" } else { "" };
+    let networks = app.callers.networks.read().iter().join(",");
+    if networks.is_empty() {
+        return format!(
+            "nacre refuses {names}, because no setting lets other machines call it; {WAYS_TO_DECIDE}{of_proxy}"
+        );
+    }
+    let with_login = if app.auth.has_logins() { "give the caller a login" } else { "require logins with --auth" };
     format!(
-        "nacre refuses {}, because no setting lets other machines call it; {WAYS_TO_DECIDE}{of_proxy}",
-        names.join(", ")
+        "nacre refuses {names}, because {NETWORKS_KEY} only lets {networks} call without a login; add the caller's \
+         network there, or {with_login}{of_proxy}"
     )
 }
 
@@ -163,6 +235,6 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
     let now_ms = app.clock.now_ms();
     let refused = app.callers.refused.lock().clone();
     let recent = refused.into_iter().filter(|(_, logged_ms)| now_ms < logged_ms + MEMORY_MS);
-    let callers: Vec<Caller> = recent.map(|(caller, _)| caller).filter(|caller| !is_served(app, *caller)).collect();
-    if callers.is_empty() { None } else { Some(refusal(&callers)) }
+    let callers: Vec<Caller> = recent.map(|(caller, _)| caller).filter(|caller| !is_listed(app, *caller)).collect();
+    if callers.is_empty() || app.auth.is_enabled() { None } else { Some(refusal(app, &callers)) }
 }

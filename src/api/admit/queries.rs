@@ -5,6 +5,7 @@
 
 use std::net::IpAddr;
 
+use super::callers::Verdict;
 use super::{Admitted, Closed, Denial, Who, callers, check_fit_for_lists, check_status};
 use crate::api::App;
 use crate::api::accounts::lapse;
@@ -19,8 +20,9 @@ use crate::settings::dns::NETWORKS_KEY;
 /// Admits a query if its sender `ip` may ask, and if a client library would now get its lists from this node.
 pub(crate) fn admit(app: &App, ip: IpAddr) -> Result<Admitted, Denial> {
     if !may_ask(app, ip) {
-        app.dns.refusals.warn(app, format!("DNS refuses {ip}; {NETWORKS_KEY} names the networks that may ask"));
-        return Err(Denial::Foreign(Caller::At(ip)));
+        let refusal = format!("DNS refuses {ip}; {NETWORKS_KEY} names the networks that may ask");
+        app.dns.refusals.warn(app, refusal.clone());
+        return Err(Denial::Foreign(refusal));
     }
     let obstacle = lapse::obstacle(app);
     if obstacle.is_some() || !app.faults.now().serves() {
@@ -28,7 +30,7 @@ pub(crate) fn admit(app: &App, ip: IpAddr) -> Result<Admitted, Denial> {
     }
     check_status(app, &app.switches(), Action::Read).map_err(Denial::Closed)?;
     check_fit_for_lists(app)?;
-    Ok(Admitted::new(Who::Anybody, Area::Clients, Standing::Unsure))
+    Ok(Admitted::new(Who::Anybody, Caller::At(ip), Area::Clients, Standing::Unsure))
 }
 
 fn may_ask(app: &App, ip: IpAddr) -> bool {
@@ -40,7 +42,7 @@ fn may_ask(app: &App, ip: IpAddr) -> bool {
     if app.auth.guards(Area::Clients) {
         return callers::is_local(app, caller);
     }
-    let is_served = callers::is_served(app, caller);
+    let is_served = callers::verdict(app, caller) == Verdict::Served;
     if !is_served {
         callers::report(app, caller);
     }
