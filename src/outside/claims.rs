@@ -42,7 +42,16 @@ pub(super) fn person(claims: &Value, settings: &OidcSettings, trail: &mut Trail)
     let name = [&settings.name_claim, "email", "sub"].into_iter().find_map(|claim| text(claims, claim));
     let (values, is_fallback) = groups(claims, settings, trail);
     let admin_value = settings.admin_value.text.as_str();
-    let mut roles: BTreeSet<&str> = if settings.roles.is_empty() {
+    let mut roles: BTreeSet<&str> = if settings.roles.is_empty() && is_fallback {
+        if !values.is_empty() {
+            let remedy = format!("map them in nacre.auth.oidc.roles, or set {ROLES_CLAIM_KEY}=groups");
+            trail.push((
+                WARNING,
+                format!("these groups give no roles, because anybody may be able to create one; {remedy}"),
+            ));
+        }
+        BTreeSet::new()
+    } else if settings.roles.is_empty() {
         values
             .iter()
             .copied()
