@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::measure::drill::flags::DrillFlags;
 use crate::measure::loadgen::RunInfo;
-use crate::measure::loadgen::report::secrets::without_secrets;
+use crate::measure::loadgen::report::secrets::program_of;
 
 /// Which server a drill has restarted, and how. These are the first fields of each JSON report.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -13,9 +13,9 @@ pub(super) struct Outline {
     info: RunInfo,
     /// The name of the server in reports.
     pub(super) label: String,
-    /// The command that started the server, without its secrets.
+    /// The program that started the server.
     start: String,
-    /// The command or the signal that stopped the server, without its secrets.
+    /// The program or the signal that stopped the server.
     stop: String,
     pub(super) poll_ms: u64,
     down_ms: u64,
@@ -26,8 +26,8 @@ impl Outline {
         Self {
             label: flags.label.clone().unwrap_or_else(|| info.server_name()),
             info,
-            start: without_secrets(&flags.start),
-            stop: flags.stop.as_deref().map_or_else(|| format!("SIG{}", flags.kill.to_uppercase()), without_secrets),
+            start: program_of(&flags.start),
+            stop: flags.stop.as_deref().map_or_else(|| format!("SIG{}", flags.kill.to_uppercase()), program_of),
             poll_ms: flags.poll.as_millis() as u64,
             down_ms: flags.down.as_millis() as u64,
         }

@@ -16,7 +16,7 @@ use super::guard::Guard;
 use crate::error::{Error, Result};
 use crate::measure::drill::flags::DrillFlags;
 use crate::measure::loadgen::report::Progress;
-use crate::measure::loadgen::report::secrets::without_secrets;
+use crate::measure::loadgen::report::secrets::program_of;
 use crate::os::process::{is_running, shell};
 
 /// Time between two checks whether a process has ended.
@@ -149,8 +149,7 @@ impl ServerProcess {
     }
 
     fn spawn(&self, command: &str) -> Result<Child> {
-        let fault =
-            |error: std::io::Error| Error::Setup(format!("`{}` can't be run: {error}", without_secrets(command)));
+        let fault = |error: std::io::Error| Error::Setup(format!("`{}` can't be run: {error}", program_of(command)));
         let (stdout, stderr) = (self.log.try_clone().map_err(fault)?, self.log.try_clone().map_err(fault)?);
         let mut shell = shell(command);
         shell.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
@@ -178,7 +177,7 @@ impl ServerProcess {
         };
         let mut stopping = self.spawn(&command)?;
         self.guard.iter_mut().for_each(|guard| guard.note_stop(&stopping));
-        let command = without_secrets(&command);
+        let command = program_of(&command);
         loop {
             let stopped = stopping.try_wait().map_err(|error| Error::Setup(format!("{command}: {error}")))?;
             let shell_ended = self.shell.as_mut().is_none_or(|shell| shell.try_wait().is_ok_and(|end| end.is_some()));

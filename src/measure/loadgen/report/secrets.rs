@@ -38,7 +38,20 @@ static SECRET: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&format!("(?is-u){}", forms.join("|"))).ok()
 });
 
-/// Returns a shell command or a URL with `***` in place of its passwords and keys.
+/// Matches the variables at the start of a shell command, and then its program.
+static PROGRAM: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let value = r#"(?:'[^']*'|"(?:\\.|[^"\\`(])*"|\$\([^()'"]*\)|\\.|[^\s'"`();&|\\])*"#;
+    let program = r#"([^\s'"`();&|=<>]+|"[^"`(]*"|'[^']*')"#;
+    Regex::new(&format!(r"(?s-u)^\s*(?:\w+={value}[\s;&|]+)*{program}(?:[\s;&|]|$)")).ok()
+});
+
+/// Returns the program of a shell command. Its arguments are left out, because any of them can be a password.
+pub(crate) fn program_of(command: &str) -> String {
+    let found = PROGRAM.as_ref().and_then(|program| program.captures(command.as_bytes())?.get(1));
+    found.map_or_else(|| HIDDEN.to_owned(), |program| String::from_utf8_lossy(program.as_bytes()).into_owned())
+}
+
+/// Returns a text such as a URL with `***` in place of its passwords and keys.
 pub(crate) fn without_secrets(text: &str) -> String {
     let Some(secret) = &*SECRET else { return HIDDEN.to_owned() };
     let hidden = secret.replace_all(text.as_bytes(), |found: &Captures<'_>| {
@@ -55,6 +68,23 @@ pub(crate) fn without_secrets(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_program_of_a_command_is_shown() {
+        for (command, program) in [
+            ("mysqladmin -phunter2 ping && nacre", "mysqladmin"),
+            ("  ./bin/start.sh", "./bin/start.sh"),
+            ("A='hunter2 b' B=\"c hunter2\" C=$(echo hunter2 x) D=a\\ hunter2 /opt/nacre --auth", "/opt/nacre"),
+            ("A=1;mysql -phunter2", "mysql"),
+            ("true;A=hunter2", "true"),
+            (r#""C:\Program Files\nacre.exe" hunter2"#, r#""C:\Program Files\nacre.exe""#),
+            ("A=$(echo $(true) hunter2 x) nacre", HIDDEN),
+            ("A=`echo hunter2 x` nacre", HIDDEN),
+            ("A=hunter2", HIDDEN),
+        ] {
+            assert_eq!(program_of(command), program, "{command}");
+        }
+    }
 
     #[test]
     fn secrets_are_hidden_in_all_forms() {
