@@ -39,7 +39,7 @@ const NAMES_SHOWN: usize = 20;
 /// The flags or the source are wrong, a key is refused, or the server can't be used.
 pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
     let mut screen = Screen::new(flags.json, flags.has_colours());
-    let options = Options { diffs: !flags.no_texts, ..Options::default() };
+    let options = Options { diffs: flags.shows_texts(), ..Options::default() };
     match &flags.command {
         ConfigsCommand::Get { name, filled } => get::run(flags, name, *filled),
         ConfigsCommand::History(name) => history::list(flags, name),
@@ -52,24 +52,32 @@ pub(crate) fn run(flags: &ConfigsFlags) -> Result<Verdict> {
             let options = Options { prune: *prune, read_only: true, ..options };
             let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
             let request = sources::request(&server, flags, source, options, !no_gitignore)?;
-            let plan = server.plan(&request)?;
+            let mut plan = server.plan(&request)?;
+            sources::ignored_changes(&request, &mut plan).for_each(sources::warn_of_ignored);
             screen.plan(&plan);
             let (verdict, refusals) = (Verdict::of(plan.changes_nothing()), check_refusals(&plan));
             screen.result(plan, false, json!({}));
             refusals.map(|()| verdict)
         }
-        ConfigsCommand::Apply { source, prune, no_gitignore, no_check, force, change } => {
-            let options = Options { prune: *prune, strict: !no_check, force: *force, ..options };
+        ConfigsCommand::Apply { source, prune, no_gitignore, publish_ignored, no_check, force, change } => {
+            let message = change.message.clone();
+            let options = Options { prune: *prune, strict: !no_check, force: *force, message, ..options };
             let server = connect(flags, &mut screen).map_err(|error| sources::first_error(flags, source, error))?;
             let request = sources::request(&server, flags, source, options, !no_gitignore)?;
-            apply(&server, flags, request, change, &mut screen)
+            let mut plan = server.plan(&request)?;
+            if !publish_ignored {
+                sources::ignored_changes(&request, &mut plan).for_each(sources::refuse_ignored);
+            }
+            apply(&server, flags, (request, plan), change, &mut screen)
         }
         ConfigsCommand::Undo { number, only, force, change } => {
             let server = connect(flags, &mut screen)?;
             let namespace = flags.namespace.as_deref().map(|text| server.id_in_change_sets(text)).transpose()?;
             let choice = Choice { namespace, only: server.patterns_with_ids(only)?, ..Choice::default() };
-            let request = Request::new(Origin::Undo(*number), choice, Options { force: *force, ..options });
-            apply(&server, flags, request, change, &mut screen)
+            let options = Options { force: *force, message: change.message.clone(), ..options };
+            let request = Request::new(Origin::Undo(*number), choice, options);
+            let plan = server.plan(&request)?;
+            apply(&server, flags, (request, plan), change, &mut screen)
         }
         ConfigsCommand::Pull { folder, only, prune } => {
             let folder = pull::Folder::open(folder)?;
@@ -142,12 +150,10 @@ fn check_refusals(plan: &Plan) -> Result<()> {
 fn apply(
     server: &Server,
     flags: &ConfigsFlags,
-    mut request: Request,
+    (mut request, plan): (Request, Plan),
     change: &ChangeFlags,
     screen: &mut Screen,
 ) -> Result<Verdict> {
-    request.options.message.clone_from(&change.message);
-    let plan = server.plan(&request)?;
     carry_out(server, flags, plan, &change.wait, screen, |plan| {
         request.options.seen = Some(plan.entries.iter().map(|entry| entry.token.clone()).collect());
         Ok(server.apply(&request)?.change_set)

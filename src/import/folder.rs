@@ -1,8 +1,10 @@
 //! Reads the files of a folder, and never follows a link out of it.
 
+use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::MAX_TEXT_BYTES;
@@ -24,7 +26,20 @@ pub(super) fn read(root: &Path, choice: &Choice) -> Result<Source> {
     };
     let mut source = layout::of_files(files, (choice, outer), |(name, path)| read_file(&root, &name, &path))?;
     source.reach.gap = source.reach.gap.or(gap);
+    if source.texts.iter().any(|one| one.ignored_by_git.is_some()) {
+        let tracked = tracked_files(&root);
+        source.texts.iter_mut().filter(|one| tracked.contains(&one.place)).for_each(|one| one.ignored_by_git = None);
+    }
     Ok(source)
+}
+
+/// Returns the paths of the files below `root` that git tracks, because no pattern applies to those. Without git, none
+/// is known.
+fn tracked_files(root: &Path) -> HashSet<String> {
+    // The settings of a repository could otherwise name a program to run.
+    let listed = Command::new("git").args(["-c", "core.fsmonitor=false", "ls-files", "-z"]).current_dir(root).output();
+    let paths = listed.map(|output| output.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&paths).split('\0').map(str::to_owned).collect()
 }
 
 /// Replaces the folders that lie too deep by their files, whose keys must not be pruned. `*` stands for the files of a

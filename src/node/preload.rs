@@ -48,6 +48,15 @@ fn read(flags: &PreloadFlags, path: &Path) -> Result<Source> {
         Choice { namespace, group, dialect: flags.preload_dialect, is_preload: true, ..Choice::default() }.checked()?;
     let with_own_flag = |error: Error| Error::Input(error.message().replace("--dialect", "--preload-dialect"));
     let mut source = import::of_path(path, &choice).map_err(with_own_flag)?;
+    if !flags.preload_ignored && !source.texts.is_empty() {
+        source.leave_out_ignored();
+        if source.texts.is_empty() {
+            return Err(Error::Input(format!(
+                "git ignores all files of {}; --preload-ignored takes them",
+                path.display()
+            )));
+        }
+    }
     if let Some(id) = choice.namespace.or(source.home.clone()) {
         source.labels.entry(id.clone()).or_insert(LabelText { name: id, description: None });
     }

@@ -54,8 +54,8 @@ const MEANT_FOR_NACOS: &str = "NACOS_ SERVER_SSL_ SPRING_DATASOURCE_PLATFORM SPR
 /// Parts of the variables that Kubernetes sets for each Service.
 const SERVICE_LINKS: [&str; 5] = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP", "_SCTP"];
 /// The variables that flags, commands and kits read. They are no properties.
-const OF_COMMANDS: &str = "NACRE_PRELOAD NACRE_PRELOAD_NAMESPACE NACRE_PRELOAD_GROUP NACRE_PRELOAD_DIALECT NACRE_SERVER \
-    NACRE_USERNAME NACRE_PASSWORD NACRE_FROM_PASSWORD NACRE_PROGRAM";
+const OF_COMMANDS: &str = "NACRE_PRELOAD NACRE_PRELOAD_NAMESPACE NACRE_PRELOAD_GROUP NACRE_PRELOAD_DIALECT \
+    NACRE_PRELOAD_IGNORED NACRE_SERVER NACRE_USERNAME NACRE_PASSWORD NACRE_FROM_PASSWORD NACRE_PROGRAM";
 /// Words in the names of variables that are meant to protect the node.
 const PROTECTING: [&str; 6] = ["auth", "tls", "ssl", "secur", "password", "token"];
 

@@ -112,6 +112,9 @@ pub(crate) struct Wanted {
     /// Whether the key is an application's, so that it is only written if the server lacks it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_only_created: bool,
+    /// Says that git ignores the file, or why it may do so.
+    #[serde(skip)]
+    pub(crate) ignored_by_git: Option<String>,
 }
 
 /// Which texts of a source are meant, and where they go.
@@ -311,6 +314,14 @@ impl Source {
             }
         }
         source
+    }
+
+    /// Leaves out the files that git ignores, because they may have one person's passwords.
+    pub(crate) fn leave_out_ignored(&mut self) {
+        for Wanted { place, ignored_by_git, .. } in self.texts.extract_if(.., |one| one.ignored_by_git.is_some()) {
+            let why = ignored_by_git.unwrap_or_default();
+            self.remarks.push(format!("{place} is left out, because {why}; --preload-ignored takes it"));
+        }
     }
 
     /// Notes why the source may lack texts.

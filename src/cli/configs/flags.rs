@@ -1,5 +1,6 @@
 //! Defines the flags of `nacre configs`.
 
+use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -52,6 +53,9 @@ pub(crate) struct ConfigsFlags {
     /// Print no part of a configuration's content or details, so that secrets stay out of logs
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) no_texts: bool,
+    /// Print content and details even with --yes and without a terminal, where a plan otherwise only has names
+    #[arg(long, global = true, conflicts_with = "no_texts", help_heading = "Output")]
+    pub(crate) texts: bool,
     /// When to use colours
     #[arg(long, global = true, value_name = "WHEN", default_value_t = ColorChoice::Auto, help_heading = "Output")]
     pub(crate) color: ColorChoice,
@@ -119,6 +123,9 @@ pub(crate) enum ConfigsCommand {
         /// With --prune, don't spare the configurations whose files git ignores
         #[arg(long, requires = "prune")]
         no_gitignore: bool,
+        /// Also publish files that git ignores, instead of refusing them
+        #[arg(long)]
+        publish_ignored: bool,
         /// Apply files although their syntax is wrong
         #[arg(long)]
         no_check: bool,
@@ -228,9 +235,16 @@ pub(crate) struct WaitFlags {
 }
 
 impl ConfigsFlags {
+    /// Whether a plan shows content and details. If nobody reads it before it is applied, it only goes into a log, which
+    /// would then have passwords that were only ever on the server.
+    pub(super) fn shows_texts(&self) -> bool {
+        let is_logged = self.yes && !matches!(self.command, ConfigsCommand::Diff { .. }) && !io::stdout().is_terminal();
+        self.texts || !self.no_texts && !is_logged
+    }
+
     pub(crate) fn has_colours(&self) -> bool {
         match self.color {
-            ColorChoice::Auto => shows_colours(std::io::stdout()),
+            ColorChoice::Auto => shows_colours(io::stdout()),
             ColorChoice::Always => true,
             ColorChoice::Never => false,
         }

@@ -56,7 +56,7 @@ pub(super) fn roll_back(
     let server = Server::entered(flags, remote)?;
     screen.namespaces = server.namespaces.clone();
     let version = version.to_string();
-    let [diffs, force] = [!flags.no_texts, is_forced].map(|switch| switch.to_string());
+    let [diffs, force] = [flags.shows_texts(), is_forced].map(|switch| switch.to_string());
     let plan = server.plan_rollback(&name::params(&asked, &[("version", &version), ("diffs", &diffs)]))?;
     carry_out(&server, flags, plan, wait, screen, |plan| {
         let seen = plan.entries.first().ok_or_else(|| Error::Refused("the plan has no entry".into()))?;

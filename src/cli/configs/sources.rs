@@ -1,13 +1,15 @@
 //! Reads the source that the flags name, and finds the namespace that it goes to.
 
+use std::collections::HashSet;
+
 use super::flags::{ConfigsFlags, SourceFlags};
 use super::server::Server;
 use crate::error::{Error, Result};
 use crate::import;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::Key;
-use crate::wire::change_set::{Options, Origin, Request};
-use crate::wire::source::{Choice, Reach, Source};
+use crate::wire::change_set::{Action, Entry, Options, Origin, Plan, Request};
+use crate::wire::source::{Choice, Reach, Source, Wanted};
 
 /// A source that begins like this is a namespace of the server.
 const NAMESPACE_PREFIX: &str = "namespace:";
@@ -103,4 +105,29 @@ pub(super) fn request(
         }
     };
     Ok(Request::new(origin, Choice { dialect: None, from_namespace: None, ..choice }.checked()?, options))
+}
+
+/// Returns the entries of a plan that would publish a file which git ignores. Such a file is often one person's own, with
+/// their passwords. It isn't skipped, because the server would then keep a stale text without a word.
+pub(super) fn ignored_changes<'p>(
+    request: &Request,
+    plan: &'p mut Plan,
+) -> impl Iterator<Item = &'p mut Entry> + use<'p> {
+    let texts = if let Origin::Texts(source) = &request.source { &source.texts[..] } else { &[] };
+    let ignored: HashSet<String> = texts.iter().filter(|one| one.ignored_by_git.is_some()).map(Wanted::path).collect();
+    plan.entries.iter_mut().filter(move |entry| {
+        matches!(entry.action, Action::New | Action::Changed)
+            && ignored.contains(&format!("{}/{}", entry.group, entry.data_id))
+    })
+}
+
+pub(super) fn refuse_ignored(entry: &mut Entry) {
+    entry.action = Action::Refused;
+    entry.reason = Some("git ignores this file; move it out of the directory, or use --publish-ignored".into());
+    entry.fields.clear();
+    entry.diff = None;
+}
+
+pub(super) fn warn_of_ignored(entry: &mut Entry) {
+    entry.warnings.push("git ignores this file, so an apply needs --publish-ignored".into());
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::builder::{OsStringValueParser, TypedValueParser};
+use clap::builder::{FalseyValueParser, OsStringValueParser, TypedValueParser};
 
 use super::Flags;
 use crate::error::Result;
@@ -79,6 +79,10 @@ pub(crate) struct PreloadFlags {
     #[arg(long, value_name = "NAME", env = "NACRE_PRELOAD_DIALECT", value_parser = dialect, requires = "preload")]
     #[arg(help_heading = "Initial configurations")]
     pub(crate) preload_dialect: Option<Dialect>,
+    /// Let --preload also take files that git ignores, instead of leaving them out
+    #[arg(long, env = "NACRE_PRELOAD_IGNORED", value_parser = FalseyValueParser::new())]
+    #[arg(help_heading = "Initial configurations")]
+    pub(crate) preload_ignored: bool,
 }
 
 pub(crate) fn dialect(name: &str) -> Result<Dialect, &'static str> {

@@ -13,7 +13,7 @@ use super::protection::Protection;
 use super::{MANIFEST, OLD_MANIFEST, files};
 use crate::error::{Error, Result};
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, encoding};
-use crate::wire::source::ignored::{self, GitFile, Ignored};
+use crate::wire::source::ignored::{self, Git, GitFile, Ignored};
 use crate::wire::source::{self, Choice, Source, Wanted, plain};
 
 /// The name of the file with types and details.
@@ -105,10 +105,8 @@ fn arrange<F>(
         source.texts.push(Wanted { is_unchecked: one.is_unchecked || is_only_created, is_only_created, ..one });
     }
     source.reach.git.extend(outer);
-    ignored::discount_generated(&mut source.reach.git, &found);
-    let withheld = loose.withhold_ignored(&mut source, git_files_read);
-    left_out.extend_from_slice(&withheld);
-    if found.len() == withheld.len() {
+    mark_ignored(&mut source, &found, loose, git_files_read);
+    if found.is_empty() {
         return Err(no_configurations(&left_out));
     }
     let is_listed = |item: &Item| [&ignored, &of_applications].iter().any(|list| list.has(&item.group, &item.data_id));
@@ -120,6 +118,24 @@ fn arrange<F>(
     source.reach.ignores_all = ignored_files > 0 && source.texts.iter().all(|one| one.is_only_created);
     add_remarks(&mut source, choice, loose, ignored_files, left_out);
     Ok(source)
+}
+
+/// Marks the texts whose files git ignores. `paths` are those of all configurations.
+///
+/// If git ignores the whole folder, a build has made it, and its patterns say little about the files that are clearly
+/// configurations. The same holds if a `.gitignore` is unreadable or too large. Only stray files are marked then.
+fn mark_ignored(source: &mut Source, paths: &[String], loose: Loose<'_>, git_files_read: Result<()>) {
+    let is_generated = Git::new(&source.reach.git).is_ok_and(|git| git.ignores_folder(paths));
+    ignored::discount_generated(&mut source.reach.git, paths);
+    let git = git_files_read.and_then(|()| Git::new(&source.reach.git));
+    for one in &mut source.texts {
+        let is_stray = loose.is_stray(&one.place);
+        one.ignored_by_git = match &git {
+            Ok(git) if (is_stray || !is_generated) && git.ignores(&one.place) => Some("git ignores it".into()),
+            Err(error) if is_stray => Some(format!("git may ignore it: {error}")),
+            _ => None,
+        };
+    }
 }
 
 /// Takes the file with this name out of `files`, and returns its text.
@@ -186,7 +202,7 @@ fn wanted(path: &str, item: Item, bytes: Vec<u8>, is_export: bool) -> Result<Wan
 }
 
 fn add_remarks(source: &mut Source, choice: &Choice, loose: Loose<'_>, ignored_files: usize, left_out: Vec<String>) {
-    for guess in source.texts.iter().filter(|one| loose.guesses(&one.place)) {
+    for guess in source.texts.iter().filter(|one| loose.guesses(&one.place) && one.ignored_by_git.is_none()) {
         source.remarks.push(format!("{} goes to {DEFAULT_GROUP}; an apply needs --group", guess.place));
     }
     let most = if choice.is_preload { usize::MAX } else { MAX_REMARKS };

@@ -10,8 +10,7 @@ use crate::error::{Error, Result};
 use crate::model::DEFAULT_GROUP;
 use crate::model::configuration::Kind;
 use crate::model::pattern::matches;
-use crate::wire::source::ignored::Git;
-use crate::wire::source::{Choice, Source, Wanted};
+use crate::wire::source::{Choice, Wanted};
 
 /// Patterns for the names of scripts, in lower case.
 const SCRIPTS: &str = "*.sh *.bat *.cmd *.ps1 *.py makefile dockerfile jenkinsfile justfile";
@@ -73,23 +72,9 @@ impl<'a> Loose<'a> {
         }
     }
 
-    /// Takes the loose files that git ignores out of `source`, because they may be secrets, and returns a remark for each.
-    /// If a `.gitignore` is unreadable or too large, every loose file counts as ignored.
-    ///
-    /// Nothing is taken out if the user has named a group, or if the folder has only loose files. These files are then
-    /// clearly meant as configurations, like those in the folder of a group.
-    pub(super) fn withhold_ignored(self, source: &mut Source, git_files_read: Result<()>) -> Vec<String> {
-        if !matches!(self, Self::AllButScripts | Self::ByEnding) {
-            return Vec::new();
-        }
-        let git = git_files_read.and_then(|()| Git::new(&source.reach.git));
-        let why = match &git {
-            Ok(_) => "git ignores it".to_owned(),
-            Err(error) => format!("git may ignore it: {error}"),
-        };
-        let is_taken_by_git = |path: &str| git.as_ref().is_ok_and(|git| !git.ignores(path));
-        let withheld = source.texts.extract_if(.., |one| self.guesses(&one.place) && !is_taken_by_git(&one.place));
-        withheld.map(|one| format!("{} is left out, because {why}", one.place)).collect()
+    /// Whether the file at `path` is taken although it lies beside the folders of groups, where all kinds of files do.
+    pub(super) fn is_stray(self, path: &str) -> bool {
+        matches!(self, Self::AllButScripts | Self::ByEnding) && self.guesses(path)
     }
 }
 
@@ -108,6 +93,7 @@ pub(super) fn check(one: Wanted, grouped: &HashSet<String>) -> Result<Wanted> {
 mod tests {
     use super::*;
     use crate::wire::archive::{MANIFEST, layout, manifest};
+    use crate::wire::source::Source;
 
     /// Reads a folder with these files, whose names are separated by commas. The manifest is that of a pull.
     fn preloaded(paths: &str) -> Result<Source> {
@@ -124,7 +110,10 @@ mod tests {
         };
         let mut files: Vec<_> = paths.split(',').map(|path| (path.to_owned(), Ok(content(path)))).collect();
         files.push((".gitignore".into(), patterns.map(Vec::from)));
-        layout::of_files(files, (&Choice { is_preload: true, ..Choice::default() }, Vec::new()), |bytes| bytes)
+        let choice = Choice { is_preload: true, ..Choice::default() };
+        let mut source = layout::of_files(files, (&choice, Vec::new()), |bytes| bytes)?;
+        source.leave_out_ignored();
+        Ok(source)
     }
 
     #[test]
@@ -156,13 +145,13 @@ mod tests {
     }
 
     #[test]
-    fn a_preload_guesses_no_file_that_git_ignores_unless_it_ignores_the_whole_folder() {
+    fn a_preload_takes_no_file_that_git_ignores_unless_it_ignores_the_whole_folder() {
         let too_many = "other\n".repeat(20_000);
         for (patterns, taken) in [
             (Ok("/secret.yml"), "G/a,b.yml"),
             (Ok("*.yml\n!b.yml"), "G/a,b.yml"),
             (Ok("/*\n!/G"), "G/a"),
-            (Ok("G/"), "G/a,b.yml,secret.yml"),
+            (Ok("G/"), "b.yml,secret.yml"),
             (Ok("*"), "G/a,b.yml,secret.yml"),
             (Ok("*\nsecret.*"), "G/a,b.yml"),
             (Ok(&too_many), "G/a"),
@@ -177,8 +166,7 @@ mod tests {
                 assert!(matches!(remarks[..], [remark] if remark.starts_with(fate)), "{remarks:?}");
             }
         }
-        assert_eq!(preloaded_with_git("a.yml,local.yml,local", Ok("local*")).unwrap().texts.len(), 3);
-        assert!(preloaded_with_git("dump.sql,secret.yml", Ok("secret.yml")).is_err());
+        assert_eq!(preloaded_with_git("a.yml,local.yml,local", Ok("local*")).unwrap().texts.len(), 1);
     }
 
     #[test]

@@ -105,6 +105,16 @@ impl<'a> Git<'a> {
         Ok(Self(all))
     }
 
+    /// Whether git ignores the folder as a whole: by its name or that of a folder above, or by a pattern that matches every
+    /// file, with no exception among its `paths`.
+    pub(crate) fn ignores_folder(&self, paths: &[String]) -> bool {
+        let by_name = self.0.iter().filter(|(file, _)| !file.above.is_empty()).find_map(|(file, rules)| {
+            let found = rules.matched_path_or_any_parents(file.above.trim_end_matches('/'), true);
+            if found.is_none() { None } else { Some(found.is_ignore()) }
+        });
+        by_name == Some(true) || self.ignores(ANY_PATH) && paths.iter().all(|path| self.ignores(path))
+    }
+
     /// Whether git ignores the file at `path` in the folder. It doesn't count that git ignores the folder itself, which
     /// a build may have made.
     pub(crate) fn ignores(&self, path: &str) -> bool {
