@@ -12,6 +12,7 @@ mod slots;
 mod styles;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trial;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -136,7 +137,7 @@ fn replace<'v>(text: &str, mut by: impl FnMut(&str) -> Cow<'v, str>) -> String {
 }
 
 /// Fails if the whole of a `filled` text breaks the rules of its language, as it does if a value repeats a key.
-pub(crate) fn verify(language: Kind, source: &str, filled: &str) -> Result<(), Flaw> {
+fn verify(language: Kind, source: &str, filled: &str) -> Result<(), Flaw> {
     let Some(of_filled) = syntax::check_as_written(language, filled) else { return Ok(()) };
     let found = syntax::check(language, source).unwrap_or(of_filled);
     Err(Flaw::Syntax(found.line, found.message))

@@ -15,7 +15,8 @@ use crate::model::configuration::value::{SHARED, ValueKey};
 use crate::model::configuration::{Condition, Draft, Key, Kind, NumberedPiece, Piece, TextId, variant};
 use crate::model::guard::Expect;
 use crate::registry::{Changed, Configurations, Used, Visible};
-use crate::wire::{references, syntax};
+use crate::wire::references::{self, trial};
+use crate::wire::syntax;
 
 /// What would become of a source.
 pub(in crate::api) struct Trial {
@@ -43,9 +44,13 @@ impl Trial {
         changed: Changed<'_>,
     ) -> Self {
         let used = table.used_by(key.namespace(), &template, changed);
-        let filled = references::fill(&template, source, &|name| filling(&template, &used, name));
+        let value = |name: &str| filling(&template, &used, name);
         let language = syntax::language(kind, key.data_id());
-        let outcome = filled.and_then(|filled| references::verify(language, source, &filled).map(|()| filled.len()));
+        // A secret can always get a new text, even where an earlier release has let it be a key.
+        let is_rotation = changed
+            .is_some_and(|(key, new)| new.is_some() && table.value(key).is_some_and(|old| old.value.is_secret()));
+        let checked = if is_rotation { Ok(()) } else { trial::with_stand_ins(language, &template, source, &value) };
+        let outcome = checked.and_then(|()| trial::with_secrets(language, &template, source, &value));
         Self { template, used, outcome }
     }
 

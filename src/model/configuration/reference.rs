@@ -111,6 +111,10 @@ pub(crate) enum Flaw {
     Misplaced(usize),
     /// The parser would not get exactly these values in this line. The last part says what helps.
     Unfit(usize, Vec<Box<str>>, &'static str),
+    /// This line has a secret as a key, so another key could be compared with it.
+    SecretKey(usize),
+    /// All is well with stand-ins, but not with the texts of these secrets. Any detail would tell something about them.
+    Secrets(Vec<Box<str>>),
     Missing(Vec<Box<str>>),
     /// The node lacks the key of these secrets.
     Locked(Vec<Box<str>>),
@@ -121,7 +125,7 @@ pub(crate) enum Flaw {
 impl Flaw {
     /// Whether the text of the value with this name is the cause.
     pub(crate) fn is_caused_by(&self, name: &str) -> bool {
-        matches!(self, Self::Unfit(_, names, _) if names.iter().any(|one| **one == *name))
+        matches!(self, Self::Unfit(_, names, _) | Self::Secrets(names) if names.iter().any(|one| **one == *name))
     }
 }
 
@@ -143,6 +147,8 @@ impl fmt::Display for Flaw {
             Self::Unfit(line, names, remedy) => {
                 write!(f, "line {line}: {} can't stand here; {remedy}", listed("value", names))
             }
+            Self::SecretKey(line) => write!(f, "line {line}: a secret can't be a key, only a value"),
+            Self::Secrets(names) => write!(f, "the text can't be filled with {}", listed("secret", names)),
             Self::Missing(names) => {
                 let verb = if names.len() > 1 { "are" } else { "is" };
                 write!(f, "{} {verb} missing; use `nacre values set`", listed("value", names))

@@ -4,7 +4,7 @@
 pub(super) const MAX_YAML_DEPTH: usize = 50;
 pub(crate) const DEEP_YAML: &str = "The text is nested more than 50 levels deep.";
 /// The deepest nesting of JSON and XML, and of brackets and dotted keys of TOML together.
-pub(super) const MAX_DEPTH: usize = 200;
+pub(in crate::wire) const MAX_DEPTH: usize = 200;
 pub(crate) const DEEP: &str = "The text is nested more than 200 levels deep.";
 /// The crate `toml` sets this limit for brackets, and for the parts of one key.
 pub(crate) const DEEP_TOML: &str = "The text is nested more than 80 levels deep.";

@@ -85,6 +85,8 @@ struct Reader<'t> {
     /// How many values were written out so far, and how many more the aliases stand for.
     written: usize,
     unfolded: usize,
+    /// A key with this word in it ends the reading.
+    barred: Option<&'t str>,
 }
 
 /// Whether Spring Boot takes an unquoted value for a text.
@@ -93,7 +95,16 @@ pub(in crate::wire) fn is_text(plain: &str) -> bool {
 }
 
 pub(super) fn check(text: &str) -> Checked {
-    let mut reader = Reader { tokens: Tokens::new(text)?, anchors: HashMap::new(), written: 0, unfolded: 0 };
+    read(text, None)
+}
+
+/// Returns the offset of the first key that has `word` in it, also by an alias. The text must have no mistake.
+pub(in crate::wire) fn key_with(text: &str, word: &str) -> Option<usize> {
+    read(text, Some(word)).err().map(|(offset, _)| offset)
+}
+
+fn read<'t>(text: &'t str, barred: Option<&'t str>) -> Checked {
+    let mut reader = Reader { tokens: Tokens::new(text)?, anchors: HashMap::new(), written: 0, unfolded: 0, barred };
     if !matches!(reader.tokens.peek()?.1, Token::Directive | Token::DocumentStart | Token::End) {
         reader.required(Position::default())?;
     }
@@ -256,6 +267,7 @@ impl<'t> Reader<'t> {
         let value = if is_marked && self.take(Token::Sign(':'))? { self.value(position)? } else { Shape::Null };
         let is_mergeable = matches!(value, Shape::Mapping | Shape::List { has_only_mappings: true });
         let message = match key {
+            Shape::Text(text) if self.barred.is_some_and(|word| text.contains(word)) => messages::UNEXPECTED,
             Shape::Merge if is_mergeable => return Ok(()),
             Shape::Merge => messages::MERGE,
             _ if value == Shape::Merge => messages::MERGE,
