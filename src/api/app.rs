@@ -38,7 +38,7 @@ use crate::model::fault::Faults;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 use crate::net::work_queue::{WorkQueue, spare_threads};
-use crate::os::network::{Interfaces, host_name};
+use crate::os::network::{Interfaces, own_names};
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::{Config, JournalSettings, Lookup, NamedBy, StoreSettings, V1Like};
@@ -169,13 +169,6 @@ pub(crate) struct AppParts {
     pub(crate) traffic: Traffic,
     pub(crate) collect: Collect,
     pub(crate) switch_lookup: mpsc::Sender<SwitchLookup>,
-}
-
-/// Returns the patterns of the names of this machine, whose node is listed as `listed`. No website can have such a name.
-fn own_names(listed: &str) -> Vec<String> {
-    let host = host_name().unwrap_or_default();
-    let short = host.split('.').next().unwrap_or_default();
-    ["localhost", listed, &host, short, &format!("{short}.local")].map(str::to_ascii_lowercase).into()
 }
 
 impl App {

@@ -7,7 +7,6 @@
 //! The rule applies to a change, so stored instances keep their checks. A host name is looked up at that time.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -17,7 +16,7 @@ use tokio::time::timeout;
 use super::admit::callers;
 use super::{Admitted, App, accounts, guard};
 use crate::error::{Error, Result};
-use crate::model::address::{bare, ip_of};
+use crate::model::address::{bare, ip_of, is_inner};
 use crate::model::check::http;
 use crate::model::command::{Command, NamedClusterSettings, Outcome};
 use crate::model::guard::{Expect, checksum};
@@ -120,14 +119,6 @@ async fn leads_inwards(host: &str) -> bool {
     }
     let Ok(Ok(mut found)) = timeout(LOOKUP_LIMIT, lookup_host((bare(host), 0))).await else { return false };
     found.any(|address| is_inner(address.ip()))
-}
-
-fn is_inner(ip: IpAddr) -> bool {
-    // A connection to the unspecified address goes to loopback.
-    match ip.to_canonical() {
-        IpAddr::V4(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_link_local(),
-        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_unicast_link_local(),
-    }
 }
 
 #[cfg(test)]

@@ -206,7 +206,10 @@ impl Checker {
     fn skip(&mut self, number: u64, reason: Reason) {
         let advice = match reason {
             Reason::NotBound => "because it is newer than the MySQL password of its cluster; enter that again",
-            _ => "see nacre.health.allow-networks",
+            _ => {
+                "because its address is not in nacre.health.allow-networks, which a host name needs to lead to loopback \
+                  or a link-local address"
+            }
         };
         self.counters.count_skipped_check();
         if let Some(key) = self.schedule.skip(number) {

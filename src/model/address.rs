@@ -122,6 +122,15 @@ pub(crate) fn with_port(host: &str, port: i32) -> String {
     text
 }
 
+/// Whether a connection to `ip` stays on this machine's loopback or on its link.
+pub(crate) fn is_inner(ip: IpAddr) -> bool {
+    // A connection to the unspecified address goes to loopback.
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unspecified() || ip.is_unicast_link_local(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

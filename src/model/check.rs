@@ -28,7 +28,7 @@ pub(crate) enum Reason {
     MysqlReadOnly,
     /// This machine lacked file descriptors, ports or memory.
     NoResources,
-    /// The address is outside of the networks that the node may check.
+    /// The address is outside of the networks that the node may check, or a host name leads inwards.
     NotAllowed,
     /// The cluster didn't have this address when its MySQL password was given.
     NotBound,

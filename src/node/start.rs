@@ -29,6 +29,7 @@ use crate::journal::{self, Journal};
 use crate::model::clock::{AWAKE_START_MS, AwakeClock};
 use crate::net::server::Server;
 use crate::os::clock::wall_now_ms;
+use crate::os::network::own_names;
 use crate::os::task::erased;
 use crate::push::Push;
 use crate::registry::Registry;
@@ -169,7 +170,8 @@ impl Parts {
             ask: (!config.standalone).then(|| -> AskPeers { Arc::new(move |key| peers.add_silent(key)) }),
         };
         let allowed = &config.checks;
-        let reach = Reach { networks: allowed.networks.clone(), allows_names: allowed.allows_names };
+        let own_names = own_names(&restored.shared.members.own().ip);
+        let reach = Reach { networks: allowed.networks.clone(), allows_names: allowed.allows_names, own_names };
         let longest_ms = config.restore.max_downtime_ms;
         let isolation = (config.standalone && allowed.detects_isolation && longest_ms > 0)
             .then(|| health::isolation::Watch::new(&registry, reach.clone(), longest_ms));

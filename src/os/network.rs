@@ -68,3 +68,10 @@ pub(crate) fn has_shortage() -> bool {
     };
     opened.is_err_and(|error| is_shortage(&error))
 }
+
+/// Returns the names of this machine in lower case, where its node is listed as `listed`. No website can have such a name.
+pub(crate) fn own_names(listed: &str) -> Vec<String> {
+    let host = host_name().unwrap_or_default();
+    let short = host.split('.').next().unwrap_or_default();
+    ["localhost", listed, &host, short, &format!("{short}.local")].map(str::to_ascii_lowercase).into()
+}

@@ -4,27 +4,38 @@
 //! can restrict these connections to certain networks. Looking up a host name sends a packet as well, and it ends at a
 //! name server of the client's choice. So a restricted node only looks up names if the operator allows that too.
 //!
+//! Without such networks, a host name must not lead to the node's own loopback or to a link-local address. Who may aim a
+//! check there is only decided when an instance is registered, and the owner of a name can move it later.
+//!
 //! A check connects to the very address that was tested here, and it never follows an HTTP redirect.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use crate::model::address::is_within;
+use crate::model::address::{is_inner, is_within};
 
-/// The hosts that health checks may contact. The default value allows all of them.
+/// The hosts that health checks may contact.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reach {
-    /// The allowed networks. An empty list allows every address and every host name.
+    /// The allowed networks. An empty list allows every address.
     pub(crate) networks: Vec<IpNet>,
     /// Whether host names are looked up although `networks` is not empty.
     pub(crate) allows_names: bool,
+    /// The names of this machine, in lower case.
+    pub(crate) own_names: Vec<String>,
 }
 
 impl Reach {
     /// Returns whether a check may connect to `ip`. An IPv4 address that is mapped to IPv6 counts as IPv4.
     pub(in crate::health) fn allows(&self, ip: IpAddr) -> bool {
         self.networks.is_empty() || is_within(&self.networks, ip)
+    }
+
+    /// Returns whether a check may connect to `ip`, which is an address of the host `name`.
+    pub(super) fn allows_for(&self, name: &str, ip: IpAddr) -> bool {
+        let is_own = || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name.trim_end_matches('.')));
+        if self.networks.is_empty() { !is_inner(ip) || is_own() } else { self.allows(ip) }
     }
 
     /// Returns whether a check may look up `name`. The machine knows `localhost` without asking a name server.

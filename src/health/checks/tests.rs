@@ -111,7 +111,7 @@ async fn only_allowed_hosts_have_an_address() {
         ("127.0.0.0/30", true, "nowhere..invalid", Err(CheckResult::Fail)),
         ("127.0.0.0/30", false, "nowhere..invalid", Ok(false)),
     ] {
-        let reach = Reach { networks: vec![network.parse().unwrap()], allows_names };
+        let reach = Reach { networks: vec![network.parse().unwrap()], allows_names, ..Reach::default() };
         let found = target::address(host, 80, &reach).await;
         assert_eq!(found.map(|address| address.is_some()), is_allowed, "{host} with {reach:?}");
     }
