@@ -25,8 +25,7 @@ use crate::model::settings::User;
 
 /// The maximum length of the name of a user or role, in characters.
 pub(crate) const MAX_NAME_CHARS: usize = account::MAX_NAME_CHARS;
-/// The maximum length of a password, in characters. bcrypt ignores everything after the first 72 bytes, but longer
-/// passwords are accepted all the same.
+/// The maximum length of a password, in characters. Only one that its user has already may have more than 72 bytes.
 const MAX_PASSWORD_CHARS: usize = 512;
 /// The maximum length of the pattern in a permission, such as `dev:*:*`, in characters.
 const MAX_RESOURCE_CHARS: usize = 512;
@@ -93,6 +92,11 @@ pub(crate) fn roles(app: &App) -> Vec<(Arc<str>, Arc<str>)> {
 
 pub(crate) fn roles_of(app: &App, user: &str) -> Vec<Arc<str>> {
     app.registry.settings().roles_of(user)
+}
+
+/// Whether `role` was granted to an earlier person with the name of `user`, and waits for an admin.
+pub(crate) fn is_unconfirmed(app: &App, role: &str, user: &str) -> bool {
+    app.registry.settings().is_unconfirmed(role, user)
 }
 
 pub(crate) fn permissions(app: &App) -> Vec<Permission> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::accounts::directory::grantees;
 use super::accounts::{directory, lapse};
 use super::admit::callers;
 use super::configurations::unknown;
@@ -31,7 +32,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 18] = [
+const TROUBLES: [(&str, u64, &str, Condition); 19] = [
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
@@ -54,6 +55,7 @@ const TROUBLES: [(&str, u64, &str, Condition); 18] = [
     ("directory", 1, "the directory answers again", |app| {
         Some(of_node(app, &format!("the directory can't be asked: {}", directory::outage(app)?.reason)))
     }),
+    (grantees::ALERT, 0, "no granted role waits for a confirmation", grantees::trouble),
     ("authentication", 1, "authentication is as intended again", |app| Some(of_node(app, &lapse::trouble(app)?))),
     ("refused", 0, "the node no longer refuses other machines", |app| Some(of_node(app, &callers::trouble(app)?))),
     ("quota", 1, "the configurations have enough room again", |app| {

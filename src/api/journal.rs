@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::configurations::unknown;
 use super::namespaces::Sight;
 use super::{Admitted, App};
+use crate::api::accounts::directory::grantees;
 use crate::api::values;
 use crate::api::values::troubles::{KEY, LOCKED_OUT, UNFILLED};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
@@ -31,6 +32,7 @@ pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool
         }
         Kind::Configuration => Access::Configuration(Action::Read),
         Kind::Account => READ_ACCOUNTS,
+        Kind::Trouble if subject.name == grantees::ALERT => READ_ACCOUNTS,
         Kind::Namespace => return Sight::of(app, admitted).has(&subject.namespace),
         Kind::Value => return values::rights::may_know(app, admitted, &subject.namespace, &subject.name),
         Kind::Trouble if [unknown::ALERT, UNFILLED, KEY, LOCKED_OUT].contains(&&*subject.name) => {

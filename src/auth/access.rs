@@ -182,6 +182,7 @@ impl Access {
             actions.contains(letter)
                 && matches(normalized(pattern), &resource)
                 && is_for_secrets(pattern) == is_about_secret
+                && !is_for_nothing(pattern)
         };
         let is_allowed = settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits));
         if is_allowed { Ok(()) } else { Err(Refusal::Forbidden(format!("permission {letter} for {resource}"))) }
@@ -203,6 +204,12 @@ pub(crate) fn is_for_secrets(pattern: &str) -> bool {
     pattern.contains('/') && pattern.contains(SECRETS)
 }
 
+/// Whether a pattern is about the AI tools or the locks of Nacos 3. Scripts can store such a permission, but nacre has
+/// neither feature, so it grants nothing.
+pub(crate) fn is_for_nothing(pattern: &str) -> bool {
+    pattern.split_once('/').is_some_and(|(head, _)| head.ends_with(":ai") || head.ends_with(":lock"))
+}
+
 /// Whether `user` has the admin role.
 pub(crate) fn is_admin(settings: &Settings, user: &str) -> bool {
     settings.roles_of(user).iter().any(|role| **role == *ADMIN_ROLE)
@@ -210,7 +217,7 @@ pub(crate) fn is_admin(settings: &Settings, user: &str) -> bool {
 
 /// Whether a role allows anything.
 pub(crate) fn has_rights(settings: &Settings, role: &str) -> bool {
-    role == ADMIN_ROLE || settings.any_permission(role, |_, _| true)
+    role == ADMIN_ROLE || settings.any_permission(role, |pattern, _| !is_for_nothing(pattern))
 }
 
 /// Whether `user` is an outsider without any right. Everybody in a company may be able to log in, so that alone opens no
@@ -233,7 +240,7 @@ fn has_permission_in(settings: &Settings, user: &str, namespace: &str, counts: f
     let namespace = namespace_in_patterns(namespace);
     let permits = |pattern: &str, actions: &str| {
         let namespace_pattern = normalized(pattern).split(':').next().unwrap_or_default();
-        counts(pattern, actions) && matches(namespace_pattern, namespace)
+        counts(pattern, actions) && !is_for_nothing(pattern) && matches(namespace_pattern, namespace)
     };
     is_admin(settings, user) || settings.roles_of(user).iter().any(|role| settings.any_permission(role, permits))
 }

@@ -17,6 +17,8 @@ use super::lockout::{Guess, Lockout, Source};
 use crate::error::{Error, Result};
 use crate::model::account::{DEFAULT_PASSWORD, PasswordHash};
 
+/// bcrypt only reads this many bytes of a password.
+const MAX_BYTES: usize = 72;
 /// The cost of new bcrypt hashes: 2^10 rounds, as in Nacos.
 const COST: u32 = 10;
 /// Comparing a password with a hash of this cost takes about 3 s.
@@ -163,8 +165,15 @@ pub(crate) fn keeps(password: &str, stored: &str) -> bool {
     stored.parse::<HashParts>().is_ok_and(|parts| parts.get_cost() <= MAX_KEPT_COST) && fits(password, stored)
 }
 
-/// Returns the bcrypt hash of `password`. Only the first 72 bytes of a password count. This takes about 50 ms of
-/// processor time.
+/// Refuses a new password that is longer than bcrypt can read, because its beginning alone would open the account.
+pub(crate) fn check_length(password: &str) -> Result<()> {
+    if password.len() <= MAX_BYTES {
+        return Ok(());
+    }
+    Err(Error::Input(format!("a new password may have at most {MAX_BYTES} bytes, because only those count")))
+}
+
+/// Returns the bcrypt hash of a new `password`. This takes about 50 ms of processor time.
 pub(crate) fn hash(password: &str) -> Result<PasswordHash> {
     salted(password, random()?)
 }
@@ -182,6 +191,7 @@ pub(crate) fn hash_of_first_admin(password: &str, token_key: &[u8]) -> Result<Pa
 }
 
 fn salted(password: &str, salt: [u8; 16]) -> Result<PasswordHash> {
+    check_length(password)?;
     let parts = bcrypt::hash_with_salt(password, COST, salt);
     let parts = parts.map_err(|_| Error::Refused("the password could not be hashed".into()))?;
     Ok(PasswordHash(parts.format_for_version(Version::TwoA)))

@@ -19,6 +19,8 @@ pub(crate) static RULE: LazyLock<String> = LazyLock::new(|| {
         format!(r"{namespace}:[^\/]+:({})?\*[^\x00-\x20]*", beginnings.join("|")),
         format!(r"({namespace}:)?{part}\*[^:\x00-\x20]*"),
         format!(r"({namespace}:\*|[^:\x00-\x20]*\*):secret\/[A-Za-z0-9_.*\-]+"),
+        // These grant nothing, but the scripts for Nacos 3 have them.
+        format!(r"({namespace}:[^:\/]*|[^:\x00-\x20]*\*):(ai|lock)\/.+"),
         r"naming\/(switches|sw[a-z]*\*|s?\*)".to_owned(),
     ];
     forms.join("|")
@@ -49,6 +51,9 @@ pub(crate) fn meant(pattern: &str) -> Vec<String> {
         Some((module, name)) if module.to_lowercase().starts_with("secret") => {
             return Vec::from_iter(Some(format!("{namespace}:*:secret/{}", star(name))).filter(|one| can_match(one)));
         }
+        Some((module, name)) if ["ai", "lock"].contains(&&*module.to_lowercase()) => {
+            vec![format!("{}/{}", module.to_lowercase(), star(name))]
+        }
         Some((_, name)) => vec![format!("naming/{}", star(name))],
         None if rest.is_empty() || rest == "*" => vec![star("")],
         None => vec![format!("config/{rest}"), format!("naming/{rest}")],
@@ -64,7 +69,8 @@ mod tests {
     #[test]
     fn a_pattern_must_be_able_to_match_something() {
         let good = "* dev* dev:* :*:* public:*:* *:config/* dev:*:*.yaml dev:*:conf* dev:a:b:config/配置.yml dev:*/app.yaml \
-                    :G:naming/providers:a/b:1.0: naming/switches naming/* dev:*:secret/db-* :*:secret/a.b *:secret/*";
+                    :G:naming/providers:a/b:1.0: naming/switches naming/* dev:*:secret/db-* :*:secret/a.b *:secret/* \
+                    prod:*:ai/* prod:G:lock/a";
         let bad = "dev dev: dev:G dev/* *:G dev:G:app.yaml dev:*:app.yaml dev:*:pay* dev:*:configs/* dev:*:config/ \
                    dev:*:config/a/b dev::config/a dev:config/* config/* dev:G:secret/a dev:secret/a";
         for pattern in good.split(' ').chain(["my team:*:*"]) {
@@ -88,6 +94,7 @@ mod tests {
             ("prod:*:services/pay", "prod:*:naming/pay"),
             ("prod:G:app.yaml", "prod:G:config/app.yaml prod:G:naming/app.yaml"),
             ("prod:*:config/a/b", ""),
+            ("prod:AI/*", "prod:*:ai/*"),
             ("prod:SHOP:secrets/db", "prod:*:secret/db"),
         ] {
             assert_eq!(meant(pattern).join(" "), expected, "{pattern}");

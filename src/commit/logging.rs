@@ -165,5 +165,10 @@ fn account_line(change: &AccountChange) -> String {
         AccountChange::Revoke { role, user: None } => format!("all users lost the role {role}"),
         AccountChange::Permit { role, resource, action } => format!("role {role} may {action} {resource}"),
         AccountChange::Forbid { role, resource, action } => format!("role {role} may no longer {action} {resource}"),
+        AccountChange::NoteGrantee { user, record, is_newcomer, .. } => {
+            let roles = Outsider::read(&record.0).map(|outsider| outsider.shown_roles()).unwrap_or_default();
+            let news = if *is_newcomer { "is another person, whose granted roles wait" } else { "has a new hash" };
+            format!("user {user} {news}, and has these roles from groups: {roles}")
+        }
     }
 }

@@ -193,6 +193,7 @@ impl LoggedCommand {
                 | ConfigurationChange::PromoteAs(..)
                 | ConfigurationChange::Restore { .. },
             ) => format::GUARDS,
+            Self::Account(AccountChange::NoteGrantee { .. }) => format::GRANTEES,
             Self::Register(InstanceKey { service, .. }, _)
             | Self::CreateService(service, _)
             | Self::UpdateService(service, _)

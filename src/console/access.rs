@@ -22,6 +22,7 @@ use super::{Content, configurations};
 use crate::api;
 use crate::api::accounts::{MAX_NAME_CHARS, outsiders};
 use crate::auth::access::WRITE_ACCOUNTS;
+use crate::auth::access::is_for_nothing;
 use crate::auth::patterns;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::account::ADMIN_ROLE;
@@ -132,11 +133,18 @@ fn roles(view: &View) -> Accounts {
     let row = |(role, user): &(Arc<str>, Arc<str>)| {
         let values =
             field_values([("role", &**role), ("username", &**user), ("lost", &losses.describe(user, Some(role)))]);
+        let is_unconfirmed = api::accounts::is_unconfirmed(&view.app, role, user);
         html! {
             tr id=(element_id(&["role", role, user])) {
                 td.long { (role) }
-                td.long { (user) }
+                td.long {
+                    (user)
+                    @if is_unconfirmed { " " span.mark.bad title=(words.unconfirmed_effect) { (words.unconfirmed) } }
+                }
                 td.act { @if may_change(view) {
+                    @if is_unconfirmed {
+                        button.small type="button" data-opens="confirm" data-fills=(values) { (words.confirm_role_more) } " "
+                    }
                     @if outsiders::is_from_group(&view.app, role, user) { small { (words.from_group) } }
                     @else if **role == *ADMIN_ROLE && api::accounts::is_permanent_admin(&view.app, user) {
                         small { (words.admin_role_stays) }
@@ -171,7 +179,10 @@ fn role_dialogs(view: &View) -> Markup {
     let fields = html! { (hidden([("role", ""), ("username", "")])) p { (words.unbind_effect) } (Losses::output()) };
     let title = html! { (words.unbind) ": " output name="role" {} ", " output name="username" {} };
     let unbind = Dialog::new("unbind", title, "DELETE v1/auth/roles", fields, words.unbind);
-    html! { (add.draw(view)) (unbind.draw(view)) }
+    let fields = html! { (hidden([("role", ""), ("username", "")])) p { (words.unconfirmed_effect) } };
+    let title = html! { (words.confirm_role) ": " output name="role" {} ", " output name="username" {} };
+    let confirm = Dialog::new("confirm", title, "POST v1/auth/roles", fields, words.confirm_role);
+    html! { (add.draw(view)) (unbind.draw(view)) (confirm.draw(view)) }
 }
 
 fn permissions(view: &View) -> Accounts {
@@ -182,7 +193,7 @@ fn permissions(view: &View) -> Accounts {
                 td.long { (role) }
                 td.long {
                     code { (resource) }
-                    @if !patterns::can_match(resource) { " " span.mark.bad title=(words.resource_rule) { (words.matches_nothing) } }
+                    @if !patterns::can_match(resource) || is_for_nothing(resource) { " " span.mark.bad title=(words.resource_rule) { (words.matches_nothing) } }
                     @if let Some((id, _)) = resource.split_once(':').filter(|(id, _)| view.labels.shown(id) != *id) {
                         " " span.mark { (view.labels.shown(id)) }
                     }

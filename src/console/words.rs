@@ -317,7 +317,7 @@ words! {
     check_read_only: "The MySQL server is read-only." / "MySQL 服务器为只读。";
     check_no_resources: "Not checked: the checking server lacks file descriptors, ports or memory." / "未检查：检查节点的文件描述符、端口或内存不足。";
     check_not_bound: "Not checked: this address is newer than the MySQL password. Enter the password again in the settings." / "未检查：此地址是在设置 MySQL 密码之后添加的。请在设置中重新输入密码。";
-    check_not_allowed: "Not checked: nacre.health.allow-networks doesn't allow this address." / "未检查：nacre.health.allow-networks 不允许此地址。";
+    check_not_allowed: "Not checked: nacre.health.allow-networks doesn't allow this address. A host name that leads to loopback or a link-local address needs an entry there." / "未检查：nacre.health.allow-networks 不允许此地址。指向回环地址或链路本地地址的主机名需要在其中列出。";
 
     // One service
     no_such_service: "There is no such service" / "服务不存在";
@@ -441,6 +441,10 @@ words! {
     delete_user_effect: "Clients that log in as this user are refused from now on." / "使用此用户登录的客户端将立即被拒绝。";
     role: "Role" / "角色名";
     roles: "Roles" / "角色管理";
+    unconfirmed: "Unconfirmed" / "待确认";
+    unconfirmed_effect: "This role was granted to an earlier person with this LDAP name. It only counts for the present one after you confirm it." / "此角色是授予之前使用该 LDAP 名称的人的。确认之后，才对现在的用户生效。";
+    confirm_role: "Confirm" / "确认";
+    confirm_role_more: "Confirm…" / "确认…";
     bind_role: "Bind a role" / "绑定角色";
     bind: "Bind" / "绑定";
     role_hint: "A new name makes a new role." / "输入新名称即创建新角色。";

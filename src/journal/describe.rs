@@ -218,6 +218,7 @@ impl Item {
                     SettingKey::Permission { role, resource, action } => {
                         (account(role), format!("permission {action} for {resource}"))
                     }
+                    SettingKey::Grantee(user) => (account(user), "granted roles".to_owned()),
                     SettingKey::RaftPosition => return None,
                 };
                 (subject, part, setting.as_deref().map(of_setting))
@@ -253,6 +254,7 @@ fn of_setting(setting: &Setting) -> Summary {
             Some(outsider) => json!({ "roles": outsider.shown_roles() }),
             None => json!({ "password": trace_of(&user.password_hash) }),
         },
+        Setting::Grantee(grantee) => json!({ "unconfirmed": Vec::from_iter(grantee.unconfirmed.clone()).join(" ") }),
         Setting::Role(_) | Setting::Permission(_) | Setting::RaftPosition(_) => json!({}),
     })
 }

@@ -1,5 +1,6 @@
 //! Defines the commands that change user accounts, roles and permissions (`spec/auth.md` 4 and 6).
 
+pub(crate) mod grantee;
 pub(crate) mod outsider;
 
 use std::fmt;
@@ -77,7 +78,7 @@ pub enum AccountChange {
         /// Name of the user to delete.
         user: Arc<str>,
     },
-    /// Gives a role to an existing user. The admin role can't be given this way.
+    /// Gives a role to an existing user, or confirms it for a [grantee]. The admin role can only be confirmed.
     Grant {
         /// Name of the role.
         role: Arc<str>,
@@ -109,5 +110,16 @@ pub enum AccountChange {
         resource: Arc<str>,
         /// What the permission allows: `r` (read), `w` (write) or `rw`.
         action: Arc<str>,
+    },
+    /// Stores what a login through a directory has shown about a [grantee].
+    NoteGrantee {
+        /// Name of the user.
+        user: Arc<str>,
+        /// The user's record as an [outsider].
+        record: PasswordHash,
+        /// The new hash of the grantee.
+        hash: PasswordHash,
+        /// Whether this is another person than before, so that all granted roles become unconfirmed.
+        is_newcomer: bool,
     },
 }

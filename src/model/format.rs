@@ -39,8 +39,10 @@ pub(crate) const VARIANTS: Level = TRIM;
 pub(crate) const MAINTENANCES: Level = 6;
 /// The level that has values, and texts that are filled with them.
 pub(crate) const VALUES: Level = MAINTENANCES;
-/// The level whose Raft log has guards, and updates that carry only what they name. No row has it.
+/// The level whose Raft log has guards, and updates that carry only what they name.
 pub(crate) const GUARDS: Level = 7;
+/// The level that knows to which person of a directory a user's roles were granted.
+pub(crate) const GRANTEES: Level = GUARDS;
 /// The lowest level that a nacre member must know, which is that of the previous release. Stored data may have any level.
 pub(crate) const FLOOR: Level = 6;
 /// The highest level that this program knows.

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Row;
 use super::configuration::RecordKey;
-use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, Level, MAINTENANCES, VALUES, VARIANTS};
+use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, GRANTEES, Level, MAINTENANCES, VALUES, VARIANTS};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -49,6 +49,7 @@ row_kinds! {
     Variants,
     Maintenances,
     Values,
+    Grantees,
 }
 
 impl RowKind {
@@ -64,6 +65,7 @@ impl RowKind {
             Row::Setting(SettingKey::Role { .. }, _) => RowKind::Roles,
             Row::Setting(SettingKey::Permission { .. }, _) => RowKind::Permissions,
             Row::Setting(SettingKey::RaftPosition, _) => RowKind::RaftPosition,
+            Row::Setting(SettingKey::Grantee(_), _) => RowKind::Grantees,
             Row::Subscription(..) => RowKind::Subscriptions,
             Row::Configuration(RecordKey::Current(_), _) => RowKind::Configurations,
             Row::Configuration(RecordKey::Beta(_), _) => RowKind::BetaTexts,
@@ -105,6 +107,7 @@ impl RowKind {
             RowKind::Variants => ["text by tag or labels", "texts by tag or labels"],
             RowKind::Maintenances => ["maintenance", "maintenances"],
             RowKind::Values => ["value", "values"],
+            RowKind::Grantees => ["hash of an LDAP password", "hashes of LDAP passwords"],
         };
         if count == 1 { one } else { many }
     }
@@ -115,7 +118,7 @@ impl RowKind {
             Self::PersistentInstances | Self::Services | Self::Clusters => true,
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
-            Self::ChangeSets | Self::Variants | Self::Maintenances | Self::Values => true,
+            Self::ChangeSets | Self::Variants | Self::Maintenances | Self::Values | Self::Grantees => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -131,6 +134,7 @@ impl RowKind {
             Self::Variants => VARIANTS,
             Self::Maintenances => MAINTENANCES,
             Self::Values => VALUES,
+            Self::Grantees => GRANTEES,
         }
     }
 }

@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::account::grantee::Grantee;
+
 /// Identifies a setting.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SettingKey {
@@ -38,6 +40,8 @@ pub enum SettingKey {
     /// The position in the Raft log up to which this node has applied all entries. All other settings are equal on all
     /// nodes, but each node has its own position.
     RaftPosition,
+    /// The person of a directory who has the granted roles of this user.
+    Grantee(Arc<str>),
 }
 
 /// The value of a setting. Each variant belongs to the [`SettingKey`] of the same name.
@@ -56,6 +60,8 @@ pub enum Setting {
     /// How far this node has applied the Raft log, for [`SettingKey::RaftPosition`]. The text is JSON that only the
     /// module `consensus` reads.
     RaftPosition(Arc<str>),
+    /// The value for [`SettingKey::Grantee`].
+    Grantee(Grantee),
 }
 
 impl Setting {
@@ -69,6 +75,7 @@ impl Setting {
                 | (SettingKey::Role { .. }, Setting::Role(_))
                 | (SettingKey::Permission { .. }, Setting::Permission(_))
                 | (SettingKey::RaftPosition, Setting::RaftPosition(_))
+                | (SettingKey::Grantee(_), Setting::Grantee(_))
         )
     }
 }

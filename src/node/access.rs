@@ -16,13 +16,13 @@ use crate::api::accounts::lapse;
 use crate::auth::password;
 use crate::cluster::members::Members;
 use crate::error::{Error, Result};
-use crate::model::account::{ADMIN_USER, DEFAULT_PASSWORD};
+use crate::model::account::{ADMIN_ROLE, ADMIN_USER, DEFAULT_PASSWORD};
 use crate::model::address::bare;
 use crate::net::proxy::is_own_address;
 use crate::os::network::Interfaces;
 use crate::registry::Settings;
-use crate::settings::Config;
 use crate::settings::auth::{ALLOW_PUBLIC_KEY, ENABLED_KEY, WAYS_TO_DECIDE};
+use crate::settings::{Config, Secret};
 
 pub(super) const NO_IDENTITY: &str = "a member with authentication needs a server identity: give all members the same \
     nacos.core.auth.server.identity.key and nacos.core.auth.server.identity.value, and set \
@@ -106,12 +106,19 @@ pub(super) fn listed_hosts(config: &Config) -> Vec<String> {
     config.members.iter().filter(|member| !config.is_own(member)).map(|member| member.host.clone()).collect()
 }
 
-/// Fails if the admin has the password that everybody knows, and nothing replaces or allows it. The node never chooses
-/// another one by itself, because that would end all tokens of this user.
+/// Fails if the admin would get a password that is too long, or has the one that everybody knows while nothing replaces or
+/// allows it. The node never chooses another one by itself, because that would end all tokens of this user.
 pub(super) fn check_password(config: &Config, settings: &Settings) -> Result<()> {
     let is_covered = !config.has_logins() || config.auth.allows_public || config.auth.admin_password.is_some();
     let is_public =
         || settings.user(ADMIN_USER).is_some_and(|user| password::fits(DEFAULT_PASSWORD, &user.password_hash));
+    if let Some(Secret(given)) = &config.auth.admin_password
+        && let Err(error) = password::check_length(given)
+        && config.has_logins()
+        && (!settings.is_granted(ADMIN_ROLE) || is_public())
+    {
+        return Err(Error::Setup(format!("nacre.auth.admin.password: {}", error.message())));
+    }
     if is_covered || !is_public() || new_password::waiting_hash(&config.data_dir, ADMIN_USER).is_some() {
         return Ok(());
     }

@@ -14,7 +14,7 @@ pub(crate) fn other_entry<'r>(record: &'r Outsider, person: &Person) -> Option<&
 }
 
 /// Returns the record after `person` has shown their password. The tokens of another person end. `is_confirmed` says
-/// whether this node has accepted the same password for this record before.
+/// whether the earlier entry is known to have had the same password.
 pub(crate) fn after_login(mut record: Outsider, person: &Person, is_confirmed: bool) -> Outsider {
     // A record without roles is that of a leaver. If another member has noticed that, this one still remembers the password.
     let is_same_person =

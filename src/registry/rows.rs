@@ -39,7 +39,7 @@ impl Table {
             RowKind::EphemeralInstances => &[Self::Services, Self::Unlisted],
             RowKind::PersistentInstances | RowKind::Services | RowKind::Clusters => &[Self::Services],
             RowKind::Switches | RowKind::Namespaces | RowKind::RaftPosition => &[Self::Settings],
-            RowKind::Users | RowKind::Roles | RowKind::Permissions => &[Self::Settings],
+            RowKind::Users | RowKind::Roles | RowKind::Permissions | RowKind::Grantees => &[Self::Settings],
             RowKind::Subscriptions => &[Self::Subscriptions],
             RowKind::Maintenances => &[Self::Maintenances],
             RowKind::Configurations | RowKind::BetaTexts | RowKind::Revisions | RowKind::Values => {

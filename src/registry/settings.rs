@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use crate::model::Row;
+use crate::model::account::grantee::Grantee;
 use crate::model::account::outsider::{LDAP_PREFIX, OIDC_PREFIX, Outsider};
 use crate::model::account::{ADMIN_ROLE, is_ldap_user};
 use crate::model::kind::RowKind;
@@ -133,11 +134,26 @@ impl Settings {
         has_prefix.then(|| Outsider::read(&self.user(user)?.password_hash))?
     }
 
+    /// Finds what is known about the person of a directory who has the granted roles of `user`.
+    pub(crate) fn grantee(&self, user: &str) -> Option<Grantee> {
+        match self.get(&SettingKey::Grantee(user.into())).as_deref() {
+            Some(Setting::Grantee(grantee)) => Some(grantee.clone()),
+            _ => None,
+        }
+    }
+
+    /// Whether `role` was granted to an earlier person with the name of `user`, so that it doesn't count.
+    pub(crate) fn is_unconfirmed(&self, role: &str, user: &str) -> bool {
+        let setting = self.get(&SettingKey::Grantee(user.into()));
+        matches!(setting.as_deref(), Some(Setting::Grantee(grantee)) if grantee.unconfirmed.contains(role))
+    }
+
     /// The names of the roles that a user has, from an admin or from groups, in alphabetical order.
     pub(crate) fn roles_of(&self, user: &str) -> Vec<Arc<str>> {
         let mut roles = self.granted_to(user);
         let Some(outsider) = self.outsider(user) else { return roles };
         let Some(of_groups) = outsider.roles else { return Vec::new() };
+        roles.retain(|role| !self.is_unconfirmed(role, user));
         roles.extend(of_groups.into_iter().map(Arc::from));
         roles.sort();
         roles.dedup();
@@ -148,7 +164,7 @@ impl Settings {
     /// lose it unless they are the last to have it.
     pub(crate) fn is_permanent_admin(&self, user: &str) -> bool {
         let is_from_outside = is_ldap_user(user) || self.outsider(user).is_some();
-        let has_other = || self.roles().iter().any(|(role, grantee)| **role == *ADMIN_ROLE && **grantee != *user);
+        let has_other = || self.roles().iter().any(|(role, other)| **role == *ADMIN_ROLE && **other != *user);
         self.is_granted_admin(user) && !(is_from_outside && has_other())
     }
 
@@ -189,7 +205,7 @@ impl Settings {
     /// numbers. So sorting by number gives the order of creation.
     pub(crate) fn next_number(&self) -> u64 {
         let number = |setting: &Setting| match setting {
-            Setting::Switches(_) | Setting::RaftPosition(_) => 0,
+            Setting::Switches(_) | Setting::RaftPosition(_) | Setting::Grantee(_) => 0,
             Setting::Namespace(namespace) => namespace.created,
             Setting::User(user) => user.created,
             Setting::Role(at) | Setting::Permission(at) => *at,
@@ -220,7 +236,10 @@ impl Settings {
             };
         }
         let mut stored = self.stored.write();
-        if matches!(key, SettingKey::User(_) | SettingKey::Role { .. } | SettingKey::Permission { .. }) {
+        if matches!(
+            key,
+            SettingKey::User(_) | SettingKey::Role { .. } | SettingKey::Permission { .. } | SettingKey::Grantee(_)
+        ) {
             self.account_changes.fetch_add(1, Ordering::SeqCst);
         }
         match setting {

@@ -9,6 +9,7 @@
 //! of its own, so it ends even if its client has left with a fallback (`auth::confirmed`).
 
 pub(crate) mod claim;
+pub(in crate::api) mod grantees;
 pub(crate) mod review;
 
 use std::net::IpAddr;
@@ -19,6 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
+use self::grantees::Comparison;
 use super::outsiders::{self, author, servers};
 use super::{CLIENT_PATIENCE, Checked, Proof, Purpose};
 use crate::api::App;
@@ -27,6 +29,7 @@ use crate::auth::confirmed::{Confirmations, Confirmed};
 use crate::auth::lockout::Guess;
 use crate::auth::password::{Attempt, Verdict};
 use crate::error::{Error, Result};
+use crate::model::account::AccountChange;
 use crate::model::account::outsider::{LDAP_PREFIX, Outsider};
 use crate::net::turns::Turns;
 use crate::net::work_queue::{permit, stopping};
@@ -208,15 +211,22 @@ impl Question {
         let settings = app.registry.settings();
         let choose = || user_names::of_directory(settings, name, &person);
         let user = choose();
+        let author = author("LDAP", *address);
         let earlier = memory.lock().login_with(&user, guess, app.clock.now_ms());
+        let comparison = grantees::compare(app, &author, &user, &self.password).await?;
+        let has_same_password = |record: &Outsider| {
+            matches!(comparison, Comparison::Same) || earlier == Some(Login::with(&user, &record.stored().0))
+        };
         let update = |record: Outsider| {
-            let is_confirmed = earlier == Some(Login::with(&user, &record.stored().0));
+            let is_confirmed = has_same_password(&record);
             records::after_login(record, &person, is_confirmed)
         };
+        let is_newcomer =
+            |record: &Outsider| records::other_entry(record, &person).is_some() && !has_same_password(record);
         if let Some(before) = settings.outsider(&user) {
             let after = update(before.clone());
             if after.salt != before.salt {
-                tracing::warn!(user, "another entry has this name now; earlier tokens end, but granted roles stay");
+                tracing::warn!(user, "another entry has this name now, so earlier tokens end");
             } else if records::other_entry(&before, &person).is_some() {
                 tracing::info!(user, "this entry has another id now, but the same password; its tokens stay valid");
             }
@@ -225,7 +235,12 @@ impl Question {
                 memory.lock().forget(&user);
             }
         }
-        let login = outsiders::store(app, &author("LDAP", *address), choose, "", update).await?;
+        let hash = if let Comparison::Other(hash) = &comparison { Some(hash) } else { None };
+        let change = |user, before: Option<&Outsider>, record| {
+            let hash = hash?.clone();
+            Some(AccountChange::NoteGrantee { user, record, hash, is_newcomer: before.is_some_and(is_newcomer) })
+        };
+        let login = outsiders::store_with(app, &author, choose, "", update, change).await?;
         Ok(self.right(login, app.clock.now_ms()))
     }
 }

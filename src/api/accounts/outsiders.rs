@@ -1,13 +1,15 @@
 //! Keeps the users for whom a directory or an identity provider vouches (`model::account::outsider`).
 //!
-//! A login only writes if its user is new or has other groups than before. So known people also log in at a member
-//! without a majority, or on a full disk.
+//! A login only has to write if its user is new or has lost something. So known people also log in at a member without a
+//! majority, or on a full disk.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::RwLock;
+use tokio::time::timeout;
 
 use super::{change, change_if, directory, provider};
 use crate::api::configurations::preload;
@@ -25,6 +27,8 @@ use crate::settings::outside::OutsideSettings;
 /// A role only exists while a user has it. This user has those of groups, so that their permissions don't depend on
 /// who has logged in. Nobody can log in as this user.
 const GROUPS_USER: &str = "(groups)";
+/// A login whose record stays as it is waits this long for any other change. The next login tries that again.
+const PATIENCE: Duration = Duration::from_millis(500);
 
 /// What a node needs for logins from outside.
 #[derive(Default)]
@@ -164,6 +168,19 @@ pub(super) async fn store(
     subject: &str,
     update: impl Fn(Outsider) -> Outsider,
 ) -> Result<Login> {
+    store_with(app, author, choose, subject, update, |_, _, _| None).await
+}
+
+/// Like [`store`], but `more` may return a change that stores more than the record of an existing user. It gets the user,
+/// the present record and the new one.
+pub(super) async fn store_with(
+    app: &App,
+    author: &Admitted,
+    choose: impl Fn() -> String,
+    subject: &str,
+    update: impl Fn(Outsider) -> Outsider,
+    more: impl Fn(Arc<str>, Option<&Outsider>, PasswordHash) -> Option<AccountChange>,
+) -> Result<Login> {
     change_with(app, || async {
         let user: Arc<str> = choose().into();
         let stored = app.registry.settings().user(&user).map(|user| user.password_hash);
@@ -187,8 +204,10 @@ pub(super) async fn store(
         let hash = record.stored();
         let login = Login::with(&user, &hash.0);
         let guard = Guard::of_read([Expect::Password(user.clone(), stored.clone().map(PasswordHash))]);
+        let is_stored = stored.as_ref() == Some(&hash.0);
         let wanted = match stored {
-            Some(stored) if stored == hash.0 => return Ok(login),
+            Some(_) if let Some(change) = more(user.clone(), known.as_ref(), hash.clone()) => change,
+            Some(_) if is_stored => return Ok(login),
             Some(_) => AccountChange::SetPassword { user, hash },
             None => AccountChange::AddUser { user, hash },
         };
@@ -197,11 +216,13 @@ pub(super) async fn store(
             return Err(Error::Unavailable(reason));
         }
         let loses_nothing = known.is_some_and(|known| known.loses_nothing_in(&record));
-        match change_if(app, author, guard, wanted).await {
+        let change = change_if(app, author, guard, wanted);
+        let result = if is_stored { timeout(PATIENCE, change).await.unwrap_or(Ok(())) } else { change.await };
+        match result {
             Ok(()) => Ok(login),
             Err(error) if is_overtaken(&error) => Err(error),
             Err(error) if loses_nothing => {
-                tracing::warn!(user = &*login.user, %error, "new roles from groups can't be stored yet");
+                tracing::warn!(user = &*login.user, %error, "what a login has shown can't be stored yet");
                 Ok(login)
             }
             Err(error) => Err(Error::Unavailable(format!("{} can't be stored: {}", login.user, error.message()))),

@@ -8,7 +8,7 @@ use itertools::Itertools;
 use super::search::{Found, Query, search};
 use super::{check_readable, may, reads_all};
 use crate::api::{Admitted, App};
-use crate::auth::access::{Access, Action, Names, is_for_secrets, matches};
+use crate::auth::access::{Access, Action, Names, is_for_nothing, is_for_secrets, matches};
 use crate::error::Result;
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::configuration::{Configuration, Key};
@@ -69,6 +69,7 @@ pub(crate) fn may_write_in(app: &App, admitted: &Admitted, namespace: &str) -> b
             && matches(namespaces, namespace)
             && !pattern.contains(":naming/")
             && !is_for_secrets(pattern)
+            && !is_for_nothing(pattern)
     };
     let settings = app.registry.settings();
     admitted

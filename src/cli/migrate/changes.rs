@@ -97,7 +97,7 @@ fn name_of_setting(key: &SettingKey) -> Option<String> {
         SettingKey::Namespace(name) | SettingKey::User(name) => Some(name.to_string()),
         SettingKey::Role { role, user } => Some(format!("{role} of {user}")),
         SettingKey::Permission { role, resource, action } => Some(format!("{action} on {resource} for {role}")),
-        SettingKey::RaftPosition => None,
+        SettingKey::RaftPosition | SettingKey::Grantee(_) => None,
     }
 }
 
@@ -106,7 +106,7 @@ fn content_of_setting(setting: &Setting) -> Value {
         Setting::Switches(switches) => json!(switches),
         Setting::Namespace(namespace) => json!([namespace.name, namespace.description]),
         Setting::User(user) => json!(user.password_hash),
-        Setting::Role(_) | Setting::Permission(_) | Setting::RaftPosition(_) => Value::Null,
+        Setting::Role(_) | Setting::Permission(_) | Setting::RaftPosition(_) | Setting::Grantee(_) => Value::Null,
     }
 }
 

@@ -152,7 +152,8 @@ fn tell_roles(config: &Config, person: &Person, choose: impl Fn(&Settings) -> St
     };
     let of_groups = person.roles.iter().map(|role| shown(role, ""));
     say("user", &user);
-    say("roles", &listed(of_groups.chain(granted.iter().map(|role| shown(role, " (granted by an admin)")))));
+    let origin = |role| if settings.is_unconfirmed(role, &user) { " (unconfirmed)" } else { " (granted by an admin)" };
+    say("roles", &listed(of_groups.chain(granted.iter().map(|role| shown(role, origin(role))))));
     if person.roles.is_empty() && granted.is_empty() {
         say("remedy", &format!("this user would see nothing; {remedy}, or grant a role after the first login"));
     }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::Resolved;
 use crate::error::{Error, Result};
 use crate::model::Row;
+use crate::model::account::grantee::Grantee;
+use crate::model::account::outsider::Outsider;
 use crate::model::account::{ADMIN_ROLE, AccountChange, PasswordHash};
 use crate::model::settings::{Setting, SettingKey, User};
 use crate::registry::Settings;
@@ -20,6 +22,9 @@ pub(super) fn resolve(settings: &Settings, change: &AccountChange) -> Result<Res
         AccountChange::Revoke { role, user } => revoke(settings, role, user.as_deref()),
         AccountChange::Permit { role, resource, action } => permit(settings, role, resource, action),
         AccountChange::Forbid { role, resource, action } => forbid(settings, permission(role, resource, action)),
+        AccountChange::NoteGrantee { user, record, hash, is_newcomer } => {
+            note_grantee(settings, user, record, hash, *is_newcomer)
+        }
     }
 }
 
@@ -60,7 +65,38 @@ fn add_user(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<Reso
 
 fn set_password(settings: &Settings, user: &str, hash: &PasswordHash) -> Result<Resolved> {
     let known = settings.user(user).ok_or_else(|| Error::Input(format!("user {user} not exist!")))?;
-    Resolved::rows(vec![user_row(user, hash, known.created)])
+    let mut changed = vec![user_row(user, hash, known.created)];
+    if settings.grantee(user).is_some() && Outsider::read(&hash.0).is_none() {
+        changed.push(removal(SettingKey::Grantee(user.into())));
+    }
+    Resolved::rows(changed)
+}
+
+fn note_grantee(
+    settings: &Settings,
+    user: &str,
+    record: &PasswordHash,
+    hash: &PasswordHash,
+    is_newcomer: bool,
+) -> Result<Resolved> {
+    let known = settings.user(user).ok_or_else(|| Error::Input(format!("user {user} not exist!")))?;
+    let granted = settings.granted_to(user);
+    let unconfirmed = granted.iter().filter(|role| is_newcomer || settings.is_unconfirmed(role, user));
+    let grantee = Grantee { hash: hash.clone(), unconfirmed: unconfirmed.map(ToString::to_string).collect() };
+    // The rows take effect in their order, so the roles wait before a token of the new record counts.
+    let mut changed = if granted.is_empty() { Vec::new() } else { vec![grantee_row(user, grantee)] };
+    changed.push(user_row(user, record, known.created));
+    Resolved::rows(changed)
+}
+
+fn grantee_row(user: &str, grantee: Grantee) -> Row {
+    put(SettingKey::Grantee(user.into()), Setting::Grantee(grantee))
+}
+
+/// Returns the row after which `role` no longer waits for a confirmation, if it does now.
+fn end_wait(settings: &Settings, role: &str, user: &str) -> Option<Row> {
+    let mut grantee = settings.grantee(user)?;
+    if grantee.unconfirmed.remove(role) { Some(grantee_row(user, grantee)) } else { None }
 }
 
 fn delete_user(settings: &Settings, user: &str) -> Result<Resolved> {
@@ -73,6 +109,7 @@ fn delete_user(settings: &Settings, user: &str) -> Result<Resolved> {
     for role in granted {
         changed.extend(revocations(settings, &role, Some(user)));
     }
+    changed.extend(settings.grantee(user).map(|_| removal(SettingKey::Grantee(user.into()))));
     if settings.user(user).is_none() && changed.len() == 1 {
         return Ok(Resolved::nothing());
     }
@@ -82,6 +119,9 @@ fn delete_user(settings: &Settings, user: &str) -> Result<Resolved> {
 fn grant(settings: &Settings, role: &str, user: &str) -> Result<Resolved> {
     if settings.user(user).is_none() {
         return Err(Error::Input(format!("user '{user}' not found!")));
+    }
+    if let Some(confirmation) = end_wait(settings, role, user) {
+        return Resolved::rows(vec![confirmation]);
     }
     if role == ADMIN_ROLE {
         return Err(Error::Input(format!("role '{role}' is not permitted to create!")));
@@ -98,7 +138,17 @@ fn revoke(settings: &Settings, role: &str, user: Option<&str>) -> Result<Resolve
     if role == ADMIN_ROLE && !user.is_some_and(may_lose_it) {
         return Err(Error::Input(format!("role '{role}' is not permitted to delete!")));
     }
-    Resolved::rows(revocations(settings, role, user))
+    let mut changed = revocations(settings, role, user);
+    for (_, loser) in
+        settings.roles().iter().filter(|(one, of)| **one == *role && user.is_none_or(|user| **of == *user))
+    {
+        if settings.granted_to(loser).len() > 1 {
+            changed.extend(end_wait(settings, role, loser));
+        } else if settings.grantee(loser).is_some() {
+            changed.push(removal(SettingKey::Grantee(loser.clone())));
+        }
+    }
+    Resolved::rows(changed)
 }
 
 /// Returns the rows that have to be written so that `user` loses `role`. If `user` is `None`, all users lose it. Each

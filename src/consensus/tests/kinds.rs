@@ -1,6 +1,8 @@
 //! Takes a row of every kind along every way that rows go.
 
 use super::*;
+use crate::model::account::PasswordHash;
+use crate::model::account::grantee::Grantee;
 use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, Value, ValueKey};
 use crate::model::configuration::{
     ChangeSet, Configuration, Content, Key, Kind, Operation, Record, RecordKey, Revision, Signature, Text,
@@ -57,6 +59,10 @@ fn example(kind: RowKind) -> Row {
         RowKind::Permissions => {
             let key = SettingKey::Permission { role: "r".into(), resource: "dev:*:*".into(), action: "r".into() };
             setting_row(key, Setting::Permission(4))
+        }
+        RowKind::Grantees => {
+            let grantee = Grantee { hash: PasswordHash("h".into()), unconfirmed: ["r".to_owned()].into() };
+            setting_row(SettingKey::Grantee("u".into()), Setting::Grantee(grantee))
         }
         RowKind::RaftPosition => setting_row(SettingKey::RaftPosition, Setting::RaftPosition("{}".into())),
         RowKind::Subscriptions => {

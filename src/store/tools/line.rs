@@ -5,12 +5,14 @@
 //! compiler reports an error.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::model::account::PasswordHash;
+use crate::model::account::grantee::Grantee;
 use crate::model::configuration::{Record, RecordKey, Signature};
 use crate::model::fact::{Stamp, Version};
 use crate::model::lifetime::{ConnectedClient, Lifetime, Registered};
@@ -98,6 +100,11 @@ pub(super) enum Line<'a> {
         name: Cow<'a, str>,
         password_hash: Cow<'a, str>,
         created: u64,
+    },
+    Grantee {
+        user: Cow<'a, str>,
+        hash: Cow<'a, str>,
+        unconfirmed: BTreeSet<String>,
     },
     Role {
         role: Cow<'a, str>,
@@ -345,6 +352,10 @@ impl<'a> Line<'a> {
                 let user = User { password_hash: password_hash.into_owned(), created };
                 setting(SettingKey::User(shared(name)), Setting::User(user))
             }
+            Line::Grantee { user, hash, unconfirmed } => {
+                let grantee = Grantee { hash: PasswordHash(hash.into_owned()), unconfirmed };
+                setting(SettingKey::Grantee(shared(user)), Setting::Grantee(grantee))
+            }
             Line::Role { role, user, created } => {
                 setting(SettingKey::Role { role: shared(role), user: shared(user) }, Setting::Role(created))
             }
@@ -427,6 +438,9 @@ fn setting_line<'a>(key: &'a SettingKey, setting: &'a Setting) -> Option<Line<'a
         (SettingKey::User(name), Setting::User(User { password_hash, created })) => {
             Line::User { name: (&**name).into(), password_hash: password_hash.into(), created: *created }
         }
+        (SettingKey::Grantee(user), Setting::Grantee(Grantee { hash, unconfirmed })) => {
+            Line::Grantee { user: (&**user).into(), hash: (&hash.0).into(), unconfirmed: unconfirmed.clone() }
+        }
         (SettingKey::Role { role, user }, Setting::Role(created)) => {
             Line::Role { role: (&**role).into(), user: (&**user).into(), created: *created }
         }
@@ -443,7 +457,8 @@ fn setting_line<'a>(key: &'a SettingKey, setting: &'a Setting) -> Option<Line<'a
             | SettingKey::User(_)
             | SettingKey::Role { .. }
             | SettingKey::Permission { .. }
-            | SettingKey::RaftPosition,
+            | SettingKey::RaftPosition
+            | SettingKey::Grantee(_),
             _,
         ) => return None,
     })

@@ -179,6 +179,7 @@ fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
         RowKey::Setting(SettingKey::Permission { role, resource, action }) => {
             (format!("permission {action} of {role} for {resource}"), true)
         }
+        RowKey::Setting(SettingKey::Grantee(user)) => (format!("unconfirmed roles of {user}, as in the backup"), false),
         RowKey::Setting(SettingKey::Namespace(id)) => (format!("namespace {id}"), false),
         RowKey::Setting(SettingKey::Switches) => ("switches".to_owned(), false),
         RowKey::Service(key) => (format!("settings of the service {}", service(key)), false),
