@@ -444,7 +444,7 @@ words! {
     unconfirmed: "Unconfirmed" / "待确认";
     unconfirmed_effect: "This role was granted to an earlier person with this LDAP name. It only counts for the present one after you confirm it." / "此角色是授予之前使用该 LDAP 名称的人的。确认之后，才对现在的用户生效。";
     confirm_role: "Confirm" / "确认";
-    confirm_role_more: "Confirm…" / "确认…";
+    confirm_role_more: "Confirm …" / "确认……";
     bind_role: "Bind a role" / "绑定角色";
     bind: "Bind" / "绑定";
     role_hint: "A new name makes a new role." / "输入新名称即创建新角色。";

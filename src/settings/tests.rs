@@ -328,6 +328,16 @@ fn unknown_names_of_ours_are_refused_with_the_nearest() {
 }
 
 #[test]
+fn a_property_beside_those_of_a_feature_works_or_gets_a_warning() {
+    for name in ["dns.namespace", "dns.forward-servers", "dns.anything-else", "empty-service.anything-else"] {
+        let warnings = load(&format!("nacos.naming.{name}=prod")).unwrap().warnings;
+        assert!(matches!(&warnings[..], [one] if one.starts_with(&format!("nacos.naming.{name} ("))), "{warnings:?}");
+    }
+    let config = load("nacos.naming.dns.bind-address=127.0.0.1\nnacos.naming.dns.forward-enabled=false").unwrap();
+    assert_eq!((config.dns.bind, config.warnings), (Some([127, 0, 0, 1].into()), Vec::new()));
+}
+
+#[test]
 fn unknown_names_of_nacos_and_spring_are_accepted() {
     let config = load("db.num=1\nnacos.istio.mcp.server.enabled=false\nserver.ssl.key-store=x\n").unwrap();
     assert_eq!((config.unused.len(), config.warnings.len()), (2, 1), "{:?} {:?}", config.unused, config.warnings);

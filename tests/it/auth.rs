@@ -1,6 +1,7 @@
 //! Tests of authentication and authorization. `routes` checks who may use which route, and `holes` covers known
 //! vulnerabilities.
 
+mod bounds;
 mod callers;
 mod fleets;
 mod growth;

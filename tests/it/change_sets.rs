@@ -2,6 +2,7 @@
 
 mod cluster;
 mod names;
+mod outputs;
 mod owners;
 mod preload;
 mod readers;

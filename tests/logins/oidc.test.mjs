@@ -90,8 +90,12 @@ test("claims give roles, and the next login takes them away", async (t) => {
   await check({ roles: ["nacos-admin"] }, ["ROLE_ADMIN"], 200);
   await check({ roles: ["ROLE_ADMIN", "a\tROLE_ADMIN", "other"], groups: ["shop"] }, ["other"], 403);
   await check({ realm_access: { roles: ["shop"] } }, ["shop"], 200);
-  await check({ groups: "shop" }, ["shop"], 200);
+  await check({ groups: "shop" }, [], 403);
   await check({}, [], 403);
+  for (const more of [{ "nacos.plugin.auth.oidc.roles-claim": "groups" }, { "nacre.auth.oidc.roles": "shop:shop" }]) {
+    await restart(node, { ...provider.properties, ...more });
+    await check({ groups: "shop" }, ["shop"], 200);
+  }
   await restart(node, { ...provider.properties, "nacos.plugin.auth.oidc.roles-claim": "groups", "nacre.auth.oidc.roles": "shop:/teams/a" });
   await check({ groups: ["/teams/a", "other"] }, ["shop"], 200);
   await check({ groups: ["shop"], roles: ["nacos-admin"] }, [], 403);
@@ -210,6 +214,7 @@ test("the claims of other providers give their roles, or the log says what to do
     [{}, { roles: [{ name: "shop" }, { name: "old", isEnabled: false }] }, ["shop"], /logged in/],
     [{}, { hasgroups: true }, [], /in Entra ID, use app roles/],
     [{}, {}, [], /Dex needs the scope groups/],
+    [{}, { groups: ["shop"] }, [], /WARN.*these groups give no roles/],
     [{}, { groups: ["nacos-admin"] }, [], /WARN.*only makes this person an admin if/],
     [{ "nacre.auth.oidc.roles": "shop:a" }, { roles: ["a", "nacos-admin"] }, ["shop"], /WARN.*only makes this person an admin if/],
     [{ "nacos.plugin.auth.oidc.admin-role": "nacos-admin" }, { groups: ["nacos-admin"] }, ["ROLE_ADMIN"], /logged in/],

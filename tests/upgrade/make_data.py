@@ -92,7 +92,7 @@ def record(node, questions):
     return {question: json.loads(node.send("GET", question)) for question in questions}
 
 
-def fill(release, program, nodes, stack):
+def fill(release, program, nodes, stack, replace_eve):
     """Writes all data and returns the content of expected.json. The gRPC clients stay connected until `stack` ends."""
     first = nodes[0]
     start(nodes, program)
@@ -141,6 +141,8 @@ def fill(release, program, nodes, stack):
     of_level_5 = [content.exceed_quota(first), content.amend(first), content.roll_back(first), *content.vary(first)]
     of_level_6 = [*content.maintain(first), *content.refer(first)] if release.level >= 6 else []
     of_level_7 = content.guard(first) if release.level >= 7 else []
+    if release.level >= 7:
+        outsiders.grant_to_a_leaver(first, replace_eve)
     time.sleep(SETTLE_S)
     expected = {"token": first.token, "logins": content.logins(), "steps": steps, "outsiders": outsiders.log_in(first)}
     side_files.wait_for_ages(first)
@@ -168,13 +170,13 @@ def pack(release, name, folder, packed_as):
     print(f"{file.relative_to(HERE)}: {file.stat().st_size} bytes")
 
 
-def make(release, program, name, directory_properties):
+def make(release, program, name, directory_properties, replace_eve):
     ports, properties = (PORTS, CLUSTER_PROPERTIES) if name == "cluster" else (PORTS[:1], PROPERTIES)
     # The archive lacks the password property. Otherwise a node that has lost the user would create it again.
     unrecorded = f"nacre.auth.admin.password={content.ADMIN_PASSWORD}\n{directory_properties}{side_files.PROPERTIES}"
     with temporary_nodes(ports, properties + unrecorded) as nodes:
         with contextlib.ExitStack() as stack:
-            expected = fill(release, program, nodes, stack)
+            expected = fill(release, program, nodes, stack, replace_eve)
             for node in nodes:
                 if name == "stopped":
                     node.stop()
@@ -308,10 +310,10 @@ def main():
     else:
         release = releases()[-1]
         program = release.program()
-    with outsiders.directory() as of_directory:
+    with outsiders.directory() as (of_directory, replace_eve):
         properties = of_directory + (f"nacre.secrets.key={SECRETS_KEY}\n" if release.level >= 6 else "")
         for name in ("stopped", "killed", "cluster"):
-            make(release, program, name, properties)
+            make(release, program, name, properties, replace_eve)
     if arguments.unreleased:
         return
     make_dismissed(release, program)

@@ -194,6 +194,7 @@ const NAMES: Table<'_> = &[
     ("backup", "备份"),
     ("directory", "LDAP 目录"),
     ("authentication", "鉴权"),
+    ("unconfirmed-roles", "角色待确认"),
     ("quota", "配额"),
     ("doubt", "疑似数据丢失"),
     ("unknown-configurations", "未知配置"),

@@ -34,8 +34,9 @@ impl Reach {
 
     /// Returns whether a check may connect to `ip`, which is an address of the host `name`.
     pub(super) fn allows_for(&self, name: &str, ip: IpAddr) -> bool {
-        let is_own = || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name.trim_end_matches('.')));
-        if self.networks.is_empty() { !is_inner(ip) || is_own() } else { self.allows(ip) }
+        let name = name.trim_end_matches('.').to_ascii_lowercase();
+        let is_own = name == "localhost" || self.own_names.contains(&name);
+        if self.networks.is_empty() { !is_inner(ip) || is_own } else { self.allows(ip) }
     }
 
     /// Returns whether a check may look up `name`. The machine knows `localhost` without asking a name server.

@@ -98,6 +98,19 @@ async fn addresses() {
 }
 
 #[tokio::test]
+async fn only_a_name_of_this_machine_may_lead_inwards() {
+    let own = Reach { own_names: vec!["node.example".into()], ..Reach::default() };
+    assert!(["LocalHost", "Node.example."].iter().all(|name| own.allows_for(name, [127, 0, 1, 1].into())));
+    // The resolver reads this name as 127.0.0.1.
+    assert_eq!(target::address("0x7f000001", 80, &own).await, Ok(None));
+    for (ip, is_allowed) in
+        [("10.0.0.1", true), ("127.0.0.9", false), ("169.254.0.9", false), ("::ffff:127.0.0.1", false), ("::", false)]
+    {
+        assert_eq!(own.allows_for("web.example", ip.parse().unwrap()), is_allowed, "{ip}");
+    }
+}
+
+#[tokio::test]
 async fn only_allowed_hosts_have_an_address() {
     for (network, allows_names, host, is_allowed) in [
         ("127.0.0.0/30", false, "127.0.0.3", Ok(true)),

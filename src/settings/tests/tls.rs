@@ -84,3 +84,28 @@ fn a_joined_certificate_is_read_or_gets_a_warning() {
         assert_eq!(config.warnings.concat().contains("only 1 of the 2 certificates"), warns, "{rest}");
     }
 }
+
+#[test]
+fn a_demand_of_nacos_stops_the_start_until_the_operator_has_decided() {
+    let members = "nacos.member.list=127.0.0.1:1,127.0.0.1:2";
+    for (properties, remedy) in [
+        ("server.ssl.enabled=true", Some("nacre.tls.required=false")),
+        ("server.ssl.key-store=a.p12", Some("nacre.tls.required=false")),
+        ("server.ssl.key-store=a.p12\nserver.ssl.client-auth=need\nserver.ssl.enabled=false", None),
+        ("nacos.remote.server.rpc.tls.enable=true", None),
+        ("nacos.remote.server.rpc.tls.compatibility=false", Some("nacre.tls.required=false")),
+        ("nacos.remote.server.rpc.tls.compatibility=false\nnacos.remote.server.rpc.tls.enable=false", None),
+        ("server.ssl.client-auth=want", None),
+        ("server.ssl.client-auth=NEED", Some("nacos.core.auth.enabled=true")),
+        ("nacos.remote.server.rpc.tls.mutual-auth-enable=true", Some("nacos.core.auth.enabled=true")),
+        ("nacos.remote.peer.rpc.tls.compatibility=false", None),
+        (
+            &format!("nacos.remote.peer.rpc.tls.compatibility=false\n{members}"),
+            Some("nacre.cluster.tls.required=false"),
+        ),
+    ] {
+        let fault = load(properties).unwrap().check_demands().err();
+        assert_eq!(fault.map(|error| error.message().contains("line 1)")), remedy.map(|_| true), "{properties}");
+        load(&format!("{properties}\n{}", remedy.unwrap_or_default())).unwrap().check_demands().unwrap();
+    }
+}

@@ -240,3 +240,56 @@ fn the_syntax_check_takes_references_wherever_values_can_stand() {
         assert_eq!(syntax::check(*language, &source.replace('@', REFERENCE)), None, "{source}");
     }
 }
+
+/// Returns what a user is told about `source`, in which `@` stands for a secret with this text.
+fn told(language: Kind, source: &str, secret: &str) -> Result<(), Flaw> {
+    let source = source.replace('@', REFERENCE);
+    let (template, value) = (read(language, &source)?, |_: &str| Filling::Secret(Some(secret)));
+    trial::with_stand_ins(language, &template, &source, &value)?;
+    trial::with_secrets(language, &template, &source, &value).map(drop)
+}
+
+#[test]
+fn a_secret_is_no_key_and_a_flaw_of_its_own_only_names_it() {
+    for (language, source) in [
+        (Kind::Yaml, "a: 1\n\"x@\": 1"),
+        (Kind::Yaml, "a: &b \"@\"\n*b : 1"),
+        (Kind::Yaml, "a:\n  {\"@\", b}"),
+        (Kind::Yaml, "a: 1\n? \"@\""),
+        (Kind::Json, "{\"a\": \"@\",\n\"@\" : 1}"),
+        (Kind::Toml, "a = \"@\"\n[b.\"@\"]"),
+        (Kind::Toml, "a = \"@\"\nb = { \"@\" = 1 }"),
+        (Kind::Properties, "a=@\nb.@=1"),
+    ] {
+        assert_eq!(told(language, source, "4711"), Err(Flaw::SecretKey(2)), "{source}");
+    }
+    assert_eq!(told(Kind::Yaml, "a: &b [\"@\"]\nc: {d: *b, e: \"@\"}", "4711"), Ok(()));
+    assert_eq!(told(Kind::Xml, "<a>\n@</a>", "\u{1}"), Err(Flaw::Secrets(vec!["x".into()])));
+}
+
+#[test]
+fn what_a_user_is_told_does_not_depend_on_a_secret() {
+    let secrets =
+        ["4711", "b", "true", "tiger", "u0041", "]", "a]]", "\nb\n", " \"'\\ #: ", "<&>", "密码😀", &"x".repeat(1_000)];
+    let languages = [
+        (Kind::Yaml, ["", ""], "\"@\"|\"b\"|\"4711\"|b|: |: 1\n|\n|  |- |? |&c |*c |!!int |[|]|{|}|, |\"|@|\\|<<"),
+        (Kind::Json, ["{", "}"], "\"@\"|\"b\"|:|:1|,|[|]|\"|@|\\|\n"),
+        (Kind::Toml, ["", ""], "\"@\"|\"4711\"|b|=|=1\n|\n|.|[|]|{|}|,|\"\"\"|@|\\"),
+        (Kind::Xml, ["<a>", "</a>"], "@|]|>|&|;|\r|\n|<b c=\"|\"/>|<![CDATA[|]]>|<b>"),
+        (Kind::Properties, ["", ""], "@|a=|b|=| |\\|\\u00|\n|#"),
+    ];
+    let mut random = fastrand::Rng::with_seed(208);
+    for (language, [start, end], pieces) in languages {
+        let (pieces, mut accepted) = (Vec::from_iter(pieces.split('|')), 0);
+        for _ in 0..4_000 {
+            let middle: String = (0..random.usize(1..8)).map(|_| pieces[random.usize(..pieces.len())]).collect();
+            let source = format!("{start}{middle}{end}");
+            let first = told(language, &source, secrets[0]);
+            accepted += usize::from(first.is_ok() && source.contains('@'));
+            for secret in secrets.iter().filter(|_| source.contains('@')) {
+                assert_eq!(told(language, &source, secret), first, "{source:?} with {secret:?}");
+            }
+        }
+        assert!(accepted > 0, "{language:?}");
+    }
+}

@@ -74,6 +74,11 @@ fn a_page_under_a_foreign_name_is_refused_however_it_hides_and_a_library_is_not(
         ("news.example", &[("User-Agent", JAVA)], 200),
         ("news.example", &of_node_js, 200),
         ("nacre.localhost:8848", &[("Accept-Language", "en")], 200),
+        ("nacre:8848", &[("User-Agent", "Mozilla/5.0 (Linux; en-US) PowerShell/7.4.0")], 200),
+        ("host.docker.internal", &[("Accept-Language", "en")], 200),
+        ("nacre.shop.svc.cluster.local.", &[("Accept-Language", "en")], 200),
+        ("ai.", &[("Accept-Language", "en")], 403),
+        ("nacre.internal.example", &[("Accept-Language", "en")], 403),
         ("[fd00::1]:8848", &[("Accept-Language", "en")], 200),
     ] {
         let answer = server.ask_with("GET", LIST, &[&[("Host", host)], headers].concat());

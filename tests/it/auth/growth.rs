@@ -91,3 +91,14 @@ fn a_key_that_was_replaced_before_the_growth_is_not_lent() {
         assert_eq!(trio.servers.each_ref().map(|server| status(server, &token)), [403; 3]);
     }
 }
+
+#[test]
+fn a_key_under_a_later_name_ends_the_tokens_of_a_generated_one() {
+    for name in ["nacos.core.auth.plugin.nacos.token.secret.key", "nacos.plugin.auth.nacos.token.secret.key"] {
+        let mut server = Server::configured(&[], LOGINS);
+        let token = server.log_in("nacos", "correct-horse");
+        server.configure(&with_key(name, "abcd"));
+        server.crash();
+        assert_eq!([status(&server, &token), status(&server, &server.log_in("nacos", "correct-horse"))], [403, 200]);
+    }
+}

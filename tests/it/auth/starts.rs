@@ -21,6 +21,8 @@ fn a_node_says_what_it_lacks_before_it_runs() {
     let networks = "nacre.auth.anonymous-from=10.0.0.0/8\n";
     for (settings, lack, remedy) in [
         ("nacre.auth.require-decision=true\n".to_owned(), "--auth", networks),
+        ("server.ssl.enabled=true\n".to_owned(), "line 1): this forbids plain text", "nacre.tls.required=false\n"),
+        ("server.ssl.client-auth=need\n".to_owned(), "line 1): nacre asks no client for a certificate", ON),
         (far.to_owned(), "192.0.2.77 is on another machine", ""),
         (format!("{near}{ON}"), "server identity", identity),
         (
@@ -68,4 +70,31 @@ fn the_public_password_needs_a_replacement_or_consent() {
     let token = server.log_in("nacos", "correct-horse");
     let back = server.ask("PUT", &format!("/v1/auth/users?username=nacos&newPassword=nacos&accessToken={token}"));
     back.expect_refusal(400, "everybody knows");
+}
+
+#[test]
+fn a_new_password_has_at_most_the_bytes_that_count() {
+    let (longest, too_long) = ("ü".repeat(36), "ü".repeat(37));
+    let mut server = Server::prepared(&[], &format!("{ON}nacre.auth.admin.password={too_long}"));
+    assert!(refusal(&mut server).contains("nacre.auth.admin.password: a new password may have at most 72 bytes"));
+    server.configure(&format!("{ON}nacre.auth.admin.password={longest}"));
+    server.restart();
+    server.configure(&format!("{ON}nacre.auth.admin.password={too_long}"));
+    server.crash();
+    let token = server.log_in("nacos", &too_long);
+    let send = |method, fields: &[(&str, &str)]| {
+        server.call(method, "/v1/auth/users", &[fields, &[("accessToken", &token)]].concat())
+    };
+    send("POST", &[("username", "shop"), ("password", &too_long)]).expect_refusal(400, "at most 72 bytes");
+    send("PUT", &[("username", "nacos"), ("newPassword", &"x".repeat(73))]).expect_refusal(400, "at most 72 bytes");
+    send("PUT", &[("username", "nacos"), ("newPassword", &too_long)]).expect_ok("the present password");
+}
+
+#[test]
+fn a_reload_that_would_drop_a_protection_keeps_the_old_settings() {
+    let certificates = "nacos.remote.server.rpc.tls.mutualAuthEnable=true\n";
+    let server = Server::configured(&[], &format!("{ON}{certificates}"));
+    server.reconfigure(&format!("nacos.core.auth.enabled=false\n{certificates}"));
+    server.wait_for_output("line 2): nacre asks no client for a certificate");
+    assert_eq!(server.fetch("/v1/ns/instance/list?serviceName=s").status, 403);
 }

@@ -205,3 +205,14 @@ fn a_refusal_names_the_right_that_is_missing() {
         assert_eq!(answer.header("Nacre-Needed-Right"), Some(right), "{method} {target}");
     }
 }
+
+#[test]
+fn a_permission_for_ai_or_locks_is_stored_and_grants_nothing() {
+    let site = Site::start();
+    site.manage("POST", "/v1/console/namespaces?customNamespaceId=prod&namespaceName=name-of-prod");
+    let token = site.user("assistant", "pw", &[("prod:*:ai/*", "rw"), ("prod:*:lock/*", "rw")]);
+    assert!(site.manage("GET", "/v1/auth/permissions?pageNo=1&pageSize=9").text().contains("prod:*:lock/*"));
+    let target = "/v1/ns/instance/list?namespaceId=prod&serviceName=a:ai/b";
+    assert_eq!(site.by(&token, "GET", target).status, 403);
+    assert!(!site.by(&token, "GET", "/v1/console/namespaces").text().contains("name-of-prod"));
+}

@@ -51,8 +51,8 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
         return None;
     }
     Some(format!(
-        "another person of the directory has logged in as {}, so the granted roles don't count; grant each of them \
-         again to confirm it, or revoke it",
+        "another person of the directory has logged in as {}, so each granted role only counts after an admin has \
+         granted it again",
         some_of(&users)
     ))
 }

@@ -1,6 +1,7 @@
 //! Tests of plain values and references. The modules below have those of secrets.
 
 mod cluster;
+mod guesses;
 mod leaks;
 mod secrets;
 
