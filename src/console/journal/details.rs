@@ -140,6 +140,17 @@ pub(in crate::console) const NODE: Table<'_> = &[
          networks with a setting like {}, or serve everybody with {}",
         "nacre 拒绝了 {} 的请求，因为没有设置允许其他机器访问；请在节点上用 {} 开启鉴权，或用 {} 之类的设置允许某些网络，或用 {} 允许所有人访问",
     ),
+    (
+        "nacre refuses {}, because {} only lets {} call without a login; add the caller's network there, or give the \
+         caller a login",
+        "nacre 拒绝了 {} 的请求，因为 {} 只允许 {} 无需登录即可访问；请在其中添加调用方的网络，或为调用方配置登录",
+    ),
+    (
+        "nacre refuses {}, because {} only lets {} call without a login; add the caller's network there, or require \
+         logins with {}",
+        "nacre 拒绝了 {} 的请求，因为 {} 只允许 {} 无需登录即可访问；请在其中添加调用方的网络，或用 {} 开启鉴权",
+    ),
+    ("no granted role waits for a confirmation", "已没有等待确认的角色"),
     ("the node no longer refuses other machines", "节点已不再拒绝其他机器"),
     ("configurations may have been lost", "配置可能已丢失"),
     (

@@ -13,20 +13,22 @@ fn a_plan_that_nobody_reads_has_no_content_unless_it_is_asked_for() {
     let prints_content = |words: &[&str]| {
         publish_key(&server, "/G/a", &[("content", &format!("of-the-server {}", words.join(" ")))]);
         let printed = configs(&server, words).printed();
-        assert!(printed.contains("G/a") || printed.contains("\"dataId\""), "{printed}");
+        assert!(printed.contains("1 changed") || printed.contains("\"applied\": true"), "{printed}");
         printed.contains("of-the-")
     };
     let apply = ["apply", folder.path(), "--yes"];
+    publish_key(&server, "/G/a", &[("content", "of-the-first-version")]);
+    let first = configs(&server, &["history", "G/a", "--json"]).json()[0]["version"].to_string();
     for words in [
         &apply[..],
         &[&apply[..], &["--json"]].concat(),
         &["undo", "1", "--force", "--yes"],
-        &["rollback", "G/a", "2", "--yes"],
+        &["rollback", "G/a", &first, "--yes"],
     ] {
         assert!(!prints_content(words), "{words:?}");
     }
     assert!(prints_content(&[&apply[..], &["--texts"]].concat()));
-    assert!(prints_content(&["rollback", "G/a", "2", "--yes", "--texts"]));
+    assert!(prints_content(&["rollback", "G/a", &first, "--yes", "--texts"]));
     assert!(prints_content(&["diff", folder.path(), "--yes"]) && prints_content(&apply[..2]));
 }
 

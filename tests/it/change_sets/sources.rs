@@ -67,7 +67,7 @@ fn what_pull_writes_gives_another_server_the_same_texts_and_details() {
 
     let manifest = fs::read_to_string(folder.file(".metadata.yml")).unwrap();
     folder.write(".metadata.yml", manifest.replace("x,y", ""));
-    configs(&other, &["apply", folder.path(), "--yes"]).is(0, &[r#"config_tags: "x,y" -> """#]);
+    configs(&other, &["apply", folder.path(), "--yes", "--texts"]).is(0, &[r#"config_tags: "x,y" -> """#]);
     configs(&other, &["diff", folder.path()]).is(0, &[]);
 }
 

@@ -69,7 +69,7 @@ fn a_deleted_configuration_comes_back_with_its_gray_release_from_either_of_their
         assert_eq!(changes(&server), ["deleted main", "deleted canary", "created canary", "created main"]);
         let all = versions(&server);
         configs(&server, &["rollback", "G/shop.yaml", &number(&all[0]), "-y"]).is(2, &["is a deletion"]);
-        configs(&server, &["rollback", "G/shop.yaml", &number(&all[chosen]), "-y"])
+        configs(&server, &["rollback", "G/shop.yaml", &number(&all[chosen]), "-y", "--texts"])
             .is(0, &["+ public/G/shop.yaml, gray release canary", r#"grayRuleExp: "" -> "zone=a""#, "2 new"]);
         assert_eq!(changes(&server)[..2], ["rolled back main", "created canary"]);
         assert_eq!(about_key(&server, "configs", KEY, &[("show", "all")])["desc"], "described");
