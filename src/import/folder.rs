@@ -1,6 +1,6 @@
 //! Reads the files of a folder, and never follows a link out of it.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -26,20 +26,34 @@ pub(super) fn read(root: &Path, choice: &Choice) -> Result<Source> {
     };
     let mut source = layout::of_files(files, (choice, outer), |(name, path)| read_file(&root, &name, &path))?;
     source.reach.gap = source.reach.gap.or(gap);
-    if source.texts.iter().any(|one| one.ignored_by_git.is_some()) {
-        let tracked = tracked_files(&root);
-        source.texts.iter_mut().filter(|one| tracked.contains(&one.place)).for_each(|one| one.ignored_by_git = None);
-    }
+    ask_git(&root, &mut source);
     Ok(source)
 }
 
-/// Returns the paths of the files below `root` that git tracks, because no pattern applies to those. Without git, none
-/// is known.
-fn tracked_files(root: &Path) -> HashSet<String> {
-    // The settings of a repository could otherwise name a program to run.
-    let listed = Command::new("git").args(["-c", "core.fsmonitor=false", "ls-files", "-z"]).current_dir(root).output();
-    let paths = listed.map(|output| output.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&paths).split('\0').map(str::to_owned).collect()
+/// Corrects which files git ignores by what only git knows: that it tracks a file, and the patterns in a user's own
+/// settings. Outside of a repository or without git, nothing changes.
+fn ask_git(root: &Path, source: &mut Source) {
+    let git = |words: &str| {
+        // The settings of a repository could otherwise name a program to run.
+        let done =
+            Command::new("git").args(["-c", "core.fsmonitor=false"]).args(words.split(' ')).current_dir(root).output();
+        done.ok().filter(|done| done.status.success()).map(|done| String::from_utf8_lossy(&done.stdout).into_owned())
+    };
+    if !root.ancestors().any(|folder| folder.join(".git").exists()) {
+        return;
+    }
+    // Each file that a pattern matches has the tag `?`, or another one if it is tracked.
+    let listed = git("ls-files -z -t --cached --others --ignored --exclude-standard").unwrap_or_default();
+    let tags: HashMap<&str, &str> =
+        listed.split('\0').filter_map(|line| line.split_once(' ')).map(|(tag, path)| (path, tag)).collect();
+    let is_generated = !tags.is_empty() && git("check-ignore --quiet --no-index any-group/any-data-id").is_some();
+    for one in &mut source.texts {
+        match tags.get(&*one.place) {
+            Some(&"?") if !is_generated => one.ignored_by_git = Some("git ignores it".into()),
+            Some(&"?") | None => {}
+            Some(_) => one.ignored_by_git = None,
+        }
+    }
 }
 
 /// Replaces the folders that lie too deep by their files, whose keys must not be pruned. `*` stands for the files of a

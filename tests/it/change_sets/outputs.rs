@@ -57,6 +57,13 @@ fn an_apply_refuses_to_create_or_change_what_git_ignores() {
             succeed(Command::new("git").current_dir(folder.path()).args(words));
         }
         apply(&[]).is(0, &["1 changed"]);
+        folder.write("G/mine.yaml", "a: 1");
+        folder.write(".own-patterns", "mine.*");
+        let setting = ["config", "core.excludesFile", &folder.file(".own-patterns")];
+        succeed(Command::new("git").current_dir(folder.path()).args(setting));
+        apply(&[]).is(2, &["G/mine.yaml: git ignores this file"]);
+        folder.write(".own-patterns", "*");
+        apply(&[]).is(0, &["1 new"]);
     }
 }
 
