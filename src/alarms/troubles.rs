@@ -67,6 +67,8 @@ impl Troubles {
             let mut open = node.alarms().troubles.lock();
             if found.is_some() == open.contains_key(name) {
                 self.changed_ms.remove(name);
+                // The journal keeps how a trouble has begun, but the status says what is wrong now.
+                open.extend(found.map(|detail| (name.to_owned(), detail)));
                 continue;
             }
             let wait_ms = if found.is_some() { grace_ms * times } else { grace_ms / 2 };

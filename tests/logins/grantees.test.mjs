@@ -33,6 +33,15 @@ test("a newcomer has the roles of its groups, and each granted one only after a 
   replace(directory, "of-a-newcomer");
   assert.equal(await readsWith(node, "of-a-newcomer"), 403);
   await becomes(async () => (await alerts(node)).includes("LDAP_eve"), true);
+  await logIn(node, "joe");
+  await asAdmin(node, "POST auth/roles", { ...GRANT, username: "LDAP_joe" });
+  directory.remove("joe");
+  directory.add("joe");
+  directory.change(dnOf("joe"), "replace", "userPassword", "of-another");
+  await logIn(node, "joe", "of-another");
+  await becomes(async () => (await alerts(node)).includes("LDAP_joe"), true);
+  await asAdmin(node, "DELETE auth/users", { username: "LDAP_joe" });
+  await becomes(async () => (await alerts(node)).includes("LDAP_joe"), false);
   assert.doesNotMatch(JSON.stringify(await send(node, "GET status", await logIn(node, "bob"))), /LDAP_eve/);
   await asAdmin(node, "POST auth/roles", { ...GRANT, role: "guests" });
   await restart(node, directory.properties);
@@ -92,8 +101,10 @@ test("an admin confirms a role in the console", async (t) => {
   await tab.getByLabel("User").fill("nacos");
   await tab.getByLabel("Password").fill(ADMIN_PASSWORD);
   await tab.keyboard.press("Enter");
-  await tab.getByRole("row", { name: "operators LDAP_eve Unconfirmed" }).getByRole("button", { name: "Confirm …" }).click();
+  const row = tab.getByRole("row", { name: "operators LDAP_eve Unconfirmed" });
+  await row.waitFor();
   await assertUsable(tab);
+  await row.getByRole("button", { name: "Confirm …" }).click();
   await tab.getByRole("dialog").getByRole("button", { name: "Confirm", exact: true }).click();
   await becomes(() => reads(node, login), 200);
 });
