@@ -19,7 +19,7 @@ use ipnet::IpNet;
 use itertools::Itertools as _;
 use parking_lot::{Mutex, RwLock};
 
-use super::{Closed, Denial};
+use super::{Admitted, Closed, Denial};
 use crate::api::App;
 use crate::api::accounts::lapse;
 use crate::auth::Area;
@@ -157,6 +157,11 @@ pub(crate) fn check(app: &App, caller: Caller, verdict: Verdict) -> Result<(), D
     }
     let obstacle = lapse::obstacle(app);
     if obstacle.is_none() { Ok(()) } else { Err(Denial::Closed(Closed { status: ServerStatus::Down, obstacle })) }
+}
+
+/// Fails if a reload has shut out the machine of a request that has waited since it was admitted.
+pub(in crate::api) fn check_again(app: &App, admitted: &Admitted) -> Result<(), Denial> {
+    if verdict(app, admitted.caller()) == Verdict::Refused { Err(refuse(app, admitted.caller())) } else { Ok(()) }
 }
 
 /// Takes note of the final `denial` of a request, and returns what `caller` is told. If other machines need no login

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{check_serving, may, require, unknown};
+use crate::api::admit::callers;
 use crate::api::current::{self, Standing};
 use crate::api::kit::recovery::{self, WaitingPoll};
 use crate::api::survey::{self, Question, Replies};
@@ -77,6 +78,7 @@ pub(crate) async fn wait(app: &App, admitted: &Admitted, listener: &Listener, ca
     loop {
         let due = listener.due().await;
         let standing = current::standing(app).await;
+        callers::check_again(app, admitted)?;
         let changed =
             outdated(app, (admitted, listener), standing, cached.iter().filter(|(watch, _)| due.contains(watch)))?;
         changed.iter().try_for_each(|watch| require(app, admitted, Action::Read, &watch.key))?;

@@ -13,7 +13,8 @@ use crate::wire::syntax::{messages, yaml};
 
 /// The first stand-in, by which a key is recognized. It is no number, and a backslash before it makes a line end.
 const MARK: &str = "nacre-secret";
-/// The second stand-in has this many bytes, so that the length of a shorter secret decides about no limit.
+/// The second stand-in has at least this many bytes, and is longer than any secret of the text. So a limit only shows the
+/// rough length of a long one.
 const LONG_BYTES: usize = 1_024;
 
 /// Fails unless a source can be filled, whatever its secrets are. It may lack values.
@@ -23,11 +24,11 @@ pub(crate) fn with_stand_ins<'v>(
     source: &str,
     value: &dyn Fn(&str) -> Filling<'v>,
 ) -> Result<(), Flaw> {
-    if secrets_among(&template.names, value).is_empty() {
-        return Ok(());
-    }
+    let secrets = secrets_among(&template.names, value);
+    let Some(longest) = secrets.iter().map(|name| value(name).text().map_or(0, str::len)).max() else { return Ok(()) };
+    let bytes = LONG_BYTES.max((longest + longest / 8).next_power_of_two());
     // Its ends would join with a CR before it, or with a `>` after it in XML.
-    let long = format!("\n{}]]", "x".repeat(LONG_BYTES));
+    let long = format!("\n{}]]", "x".repeat(bytes));
     for stand_in in [MARK, &long] {
         let filling = |name: &str| match value(name) {
             Filling::Secret(_) => Filling::Secret(Some(stand_in)),

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::Site;
 use super::callers::{OTHER_MACHINE, connect};
 use crate::abilities::lacks_loopback_network;
-use crate::client::Client;
+use crate::client::{Client, encode};
 use crate::requests::{Pairs, Requests};
 use crate::server::Server;
 use crate::wait::wait_for_part;
@@ -173,4 +173,20 @@ fn a_member_that_checks_no_peers_lets_no_other_machine_in_as_one() {
         let answer = other(&server).ask_with("GET", target, &[("User-Agent", "Nacos-Server")]);
         answer.expect_refusal(403, "nacre refuses 127.0.0.6");
     }
+}
+
+#[test]
+fn a_long_poll_tells_a_machine_nothing_after_a_reload_has_shut_it_out() {
+    if lacks_loopback_network() {
+        return;
+    }
+    let server = Server::configured(&[], "nacos.core.auth.enabled=false");
+    let mut far = other(&server);
+    let target = format!("/v1/cs/configs/listener?Listening-Configs={}", encode("a.yaml\u{2}G\u{2}\u{1}"));
+    let poll = std::thread::spawn(move || far.ask_with("POST", &target, &[("Long-Pulling-Timeout", "30000")]));
+    wait_for_part(PATIENCE, "127.0.0.6", || server.fetch("/v1/cs/configs/listener?dataId=a.yaml&group=G").text());
+    server.reconfigure(ELSEWHERE);
+    wait_for_part(PATIENCE, "nacre refuses", || other(&server).fetch(READ).text());
+    server.publish("a.yaml", DATA);
+    poll.join().unwrap().expect_refusal(403, "nacre refuses 127.0.0.6");
 }
