@@ -62,7 +62,7 @@ fn home_with(properties: &str) -> TempDir {
 
 #[test]
 fn check_config_shows_what_is_in_effect() {
-    let home = home_with("server.tomcat.max-connections=7\nserver.ssl.key-store=x\n");
+    let home = home_with("server.tomcat.max-connections=7\nserver.ssl.key-store=x\nnacre.tls.required=false\n");
     let environment = [("SERVER_SERVLET_CONTEXT_PATH", "/x")];
     for arguments in [&["--check-config", "--port", "9"][..], &["serve", "--port=9", "--check-config"]] {
         let text = quiet_success(nacre(home.path(), arguments, &environment));

@@ -28,7 +28,7 @@ use crate::model::rejection::Rejection;
 use crate::model::settings::Switches;
 use crate::model::status::ServerStatus;
 use crate::net::conn::Conn;
-use crate::net::proxy::Caller;
+pub(crate) use crate::net::proxy::Caller;
 
 /// The words of Nacos for a caller who lacks a right.
 pub(crate) const FORBIDDEN: &str = "authorization failed!";

@@ -8,6 +8,7 @@ use hyper::header::{ACCEPT_LANGUAGE, HeaderMap};
 
 use super::words::{CHINESE, ENGLISH, Words};
 use crate::api;
+use crate::api::admit::Caller;
 use crate::api::namespaces::Sight;
 use crate::api::records::Console;
 use crate::api::services::Namespace;
@@ -22,7 +23,6 @@ use crate::http::call::Call;
 use crate::http::params::Params;
 use crate::model::labels::Labels;
 use crate::model::{DEFAULT_GROUP, DEFAULT_NAMESPACE, GROUP_SEPARATOR, ServiceKey};
-use crate::net::proxy::Caller;
 
 /// The input of every function that draws a part of a page: the node's data, the user, and the parameters in the URL of
 /// the page. A view borrows nothing from the request, because another thread draws the page.

@@ -300,6 +300,7 @@ impl Report {
         let (nearest, distance) = nearest(&name, names::all().chain(variables));
         if distance > MAX_TYPING_ERRORS
             && !is_about_logins
+            && !begins_with_any(&name, HARMLESS_LOGINS)
             && let Some(family) = family_of(&name)
         {
             self.unknown += 1;

@@ -120,22 +120,25 @@ fn the_token_key_has_the_same_bytes_as_in_nacos() {
 }
 
 #[test]
-fn a_node_keeps_its_own_key_unless_the_first_name_replaces_it() {
+fn a_key_under_any_name_replaces_the_nodes_own_unless_it_is_public() {
     let good = "YWJj".repeat(11);
-    for (file, variables, is_kept) in [
-        (format!("{KEY}={good}"), vec![], true),
-        (format!("{KEY}={PUBLIC_KEY}"), vec![], true),
-        (format!("{KEY}=short"), vec![], true),
-        (String::new(), vec![("NACOS_AUTH_TOKEN", &*good)], true),
-        (format!("{OLD_KEY}={good}"), vec![], false),
-    ] {
+    let with_own_key = |file: &str, variables: &[(&str, &str)]| {
         let home = home_with(&format!("{ON}{file}"));
         fs::create_dir_all(home.path().join("data")).unwrap();
         fs::write(home.path().join("data/token.key"), "").unwrap();
-        let config = load_from(&home, &variables).unwrap();
+        load_from(&home, variables)
+    };
+    for (file, variables, is_kept) in [
+        (format!("{KEY}={good}"), vec![], false),
+        (format!("{KEY}={PUBLIC_KEY}"), vec![], true),
+        (String::new(), vec![("NACOS_AUTH_TOKEN", &*good)], false),
+        (format!("{OLD_KEY}={good}"), vec![], false),
+    ] {
+        let config = with_own_key(&file, &variables).unwrap();
         assert_eq!(config.auth.token_key.is_none(), is_kept, "{file}");
-        assert_warns(&config, if is_kept { &["token.key to use it"] } else { &[] });
+        assert_warns(&config, if is_kept { &["is ignored, because everybody knows it"] } else { &[] });
     }
+    assert!(with_own_key(&format!("{KEY}=short"), &[]).unwrap_err().contains("line 2): must be Base64"));
 }
 
 #[test]

@@ -298,7 +298,8 @@ fn a_journal_keeps_its_entries_and_its_lists() {
         let past =
             reread(&server, &token, &format!("/nacos/v1/journal/instances?{service}&at={}", first["timeMs"])).unwrap();
         assert!(past["hosts"][0].is_object() || past["disabled"][0].is_object(), "{past}");
-        assert_eq!(entries("kind=trouble"), Value::Array(Vec::new()));
+        let troubles = archive.expected.journal.iter().filter(|entry| entry["kind"] == "trouble").cloned().collect();
+        assert_eq!(entries("kind=trouble"), Value::Array(troubles));
     });
     assert!(checked.count() >= 2);
 }

@@ -348,14 +348,8 @@ impl<'a> Line<'a> {
                 let label = Namespace { name: name.into_owned(), description: owned(description), created };
                 setting(SettingKey::Namespace(shared(id)), Setting::Namespace(label))
             }
-            Line::User { name, password_hash, created } => {
-                let user = User { password_hash: password_hash.into_owned(), created };
-                setting(SettingKey::User(shared(name)), Setting::User(user))
-            }
-            Line::Grantee { user, hash, unconfirmed } => {
-                let grantee = Grantee { hash: PasswordHash(hash.into_owned()), unconfirmed };
-                setting(SettingKey::Grantee(shared(user)), Setting::Grantee(grantee))
-            }
+            Line::User { name, password_hash, created } => user(name, password_hash.into_owned(), created),
+            Line::Grantee { user, hash, unconfirmed } => grantee(user, hash.into_owned(), unconfirmed),
             Line::Role { role, user, created } => {
                 setting(SettingKey::Role { role: shared(role), user: shared(user) }, Setting::Role(created))
             }
@@ -377,6 +371,14 @@ impl<'a> Line<'a> {
 
 fn shared(text: Cow<'_, str>) -> Arc<str> {
     (*text).into()
+}
+
+fn user(name: Cow<'_, str>, password_hash: String, created: u64) -> Row {
+    setting(SettingKey::User(shared(name)), Setting::User(User { password_hash, created }))
+}
+
+fn grantee(user: Cow<'_, str>, hash: String, unconfirmed: BTreeSet<String>) -> Row {
+    setting(SettingKey::Grantee(shared(user)), Setting::Grantee(Grantee { hash: PasswordHash(hash), unconfirmed }))
 }
 
 fn setting(key: SettingKey, setting: Setting) -> Row {

@@ -109,7 +109,8 @@ fn a_watching_drill_finds_lost_instances_lost_changes_and_failed_calls() {
 
     let steady = format!("--probe http://{}{READINESS}?token={SECRET}", other.address());
     let done = target.drill("synced", &format!("--pid {} --rounds 2 {steady}", target.0.pid()));
-    let done = done.is(0, &["3 instances in 2 services", "/nacos (nacre)", "DB_PASSWORD=*** "]);
+    let done = done.is(0, &["3 instances in 2 services", "/nacos (nacre)"]);
+    assert_eq!(done.json()["start"], "echo");
     let printed = done.printed();
     assert!(done.json()["server_product"] == "nacre" && !printed.contains("(1.4.8)"), "{printed}");
     let round = &done.json()["rounds"][1];
@@ -177,7 +178,7 @@ fn a_watching_drill_restarts_nothing_if_it_cannot_judge_the_restart() {
         refuses(&format!("{pid} {flags}"), code, said);
     }
     refuses("", 2, "listens");
-    refuses(&format!("--running --patience 1s --stop TOKEN={SECRET};false"), 3, "can't be stopped by `TOKEN=***");
+    refuses(&format!("--running --patience 1s --stop TOKEN={SECRET};false"), 3, "can't be stopped by `false`");
     assert!(target.0.ended().is_none() && target.pid().is_none());
 }
 

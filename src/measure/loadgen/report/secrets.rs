@@ -38,11 +38,11 @@ static SECRET: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&format!("(?is-u){}", forms.join("|"))).ok()
 });
 
-/// Matches the variables at the start of a shell command, and then its program.
+/// Matches the variables, `cd` and `exec` at the start of a shell command, and then its program.
 static PROGRAM: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let value = r#"(?:'[^']*'|"(?:\\.|[^"\\`(])*"|\$\([^()'"]*\)|\\.|[^\s'"`();&|\\])*"#;
     let program = r#"([^\s'"`();&|=<>]+|"[^"`(]*"|'[^']*')"#;
-    Regex::new(&format!(r"(?s-u)^\s*(?:\w+={value}[\s;&|]+)*{program}(?:[\s;&|]|$)")).ok()
+    Regex::new(&format!(r"(?s-u)^\s*(?:(?:\w+=|cd\s+){value}[\s;&|]+|exec\s+)*{program}(?:[\s;&|]|$)")).ok()
 });
 
 /// Returns the program of a shell command. Its arguments are left out, because any of them can be a password.
@@ -76,6 +76,7 @@ mod tests {
             ("  ./bin/start.sh", "./bin/start.sh"),
             ("A='hunter2 b' B=\"c hunter2\" C=$(echo hunter2 x) D=a\\ hunter2 /opt/nacre --auth", "/opt/nacre"),
             ("A=1;mysql -phunter2", "mysql"),
+            ("cd '/srv/a b' && A=hunter2 exec bin/nacre hunter2", "bin/nacre"),
             ("true;A=hunter2", "true"),
             (r#""C:\Program Files\nacre.exe" hunter2"#, r#""C:\Program Files\nacre.exe""#),
             ("A=$(echo $(true) hunter2 x) nacre", HIDDEN),
