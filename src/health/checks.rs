@@ -207,8 +207,8 @@ impl Checker {
         let advice = match reason {
             Reason::NotBound => "because it is newer than the MySQL password of its cluster; enter that again",
             _ => {
-                "because its address is not in nacre.health.allow-networks, which a host name needs to lead to loopback \
-                  or a link-local address"
+                "because nacre.health.allow-networks doesn't allow its address; a host name that leads to loopback or a \
+                 link-local address needs an entry there"
             }
         };
         self.counters.count_skipped_check();

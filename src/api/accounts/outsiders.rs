@@ -27,7 +27,7 @@ use crate::settings::outside::OutsideSettings;
 /// A role only exists while a user has it. This user has those of groups, so that their permissions don't depend on
 /// who has logged in. Nobody can log in as this user.
 const GROUPS_USER: &str = "(groups)";
-/// A login whose record stays as it is waits this long for any other change. The next login tries that again.
+/// A login waits this long if it only stores a new hash of its password. If that fails, the next login tries again.
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// What a node needs for logins from outside.
@@ -222,7 +222,7 @@ pub(super) async fn store_with(
             Ok(()) => Ok(login),
             Err(error) if is_overtaken(&error) => Err(error),
             Err(error) if loses_nothing => {
-                tracing::warn!(user = &*login.user, %error, "what a login has shown can't be stored yet");
+                tracing::warn!(user = &*login.user, %error, "new roles from groups or a new hash can't be stored yet");
                 Ok(login)
             }
             Err(error) => Err(Error::Unavailable(format!("{} can't be stored: {}", login.user, error.message()))),

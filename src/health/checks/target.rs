@@ -39,7 +39,10 @@ pub(super) async fn address(host: &str, port: i32, reach: &Reach) -> Result<Opti
     if all.is_empty() {
         return Err(CheckResult::Fail);
     }
-    all.retain(|address| needs_zone(host) && ip_of(host).is_some() || reach.allows_for(bare, address.ip()));
+    // An IP address is only looked up for its zone, and has been judged above.
+    if ip_of(host).is_none() {
+        all.retain(|address| reach.allows_for(bare, address.ip()));
+    }
     Ok(all.iter().find(|address| address.is_ipv4()).or(all.first()).copied())
 }
 
