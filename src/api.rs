@@ -32,6 +32,7 @@ pub(crate) mod clients;
 pub(crate) mod configurations;
 pub(crate) mod current;
 pub(crate) mod dns;
+pub(crate) mod empty;
 pub(crate) mod fitness;
 pub(crate) mod former;
 pub(crate) mod forwarding;

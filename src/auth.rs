@@ -292,6 +292,16 @@ impl Auth {
         self.read_token_at(settings, token, now_s())
     }
 
+    /// Whether `token` was issued before the Unix time `time_s`, or with a key that this node doesn't know.
+    pub(crate) fn is_token_from_before(&self, token: &str, time_s: u64) -> bool {
+        let policy = self.policy();
+        match policy.tokens.read(token, 0).or_else(|_| policy.keyring.read(token, 0)) {
+            Ok((claims, _)) => claims.expires_s.saturating_sub(policy.tokens.ttl_s()) < time_s,
+            // After a failed login, a library may send a word such as `null`.
+            Err(_) => token.split('.').count() == 3,
+        }
+    }
+
     /// Like [`read_token`](Self::read_token), but accepts a token that had not expired at `at_s`.
     pub(crate) fn read_token_at(
         &self,

@@ -40,7 +40,7 @@ use crate::model::clock::AwakeClock;
 pub(crate) use crate::store::tools::Export;
 use round::Rounds;
 use schedule::{Outcome, Round, Schedule};
-pub(crate) use search::{Candidate, Found, search};
+pub(crate) use search::{Candidate, Found, find_older_data, search};
 pub(crate) use series::{OtherSeries, name_of_download};
 
 /// At this interval in ms, the timer looks for unsaved changes, and checks that the file of the series is still there.

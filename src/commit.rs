@@ -370,7 +370,7 @@ pub(crate) fn start_with_followers(
     Followers { listeners, feed, read_restored }: Followers,
     progress: &dyn Fn(Progress),
 ) -> Result<Started> {
-    let restore::Restored { store, report: restored, failure, time, notes } =
+    let restore::Restored { store, report: restored, failure, time, notes, access } =
         restore::restore(&registry, &options, ephemeral, clock.now_ms(), progress)?;
     let time = Arc::new(time);
     let (queue, requests) = sync_channel(options.queue_len);
@@ -382,6 +382,7 @@ pub(crate) fn start_with_followers(
         registry,
         store,
         notes,
+        access,
         clock,
         options,
         listeners,
@@ -419,6 +420,7 @@ struct Committer {
     registry: Arc<Registry>,
     store: Store,
     notes: restore::HealthNotes,
+    access: restore::AccessNotes,
     clock: AwakeClock,
     options: Options,
     listeners: Vec<Listener>,
@@ -549,6 +551,7 @@ impl Committer {
             (Err(_), OnFailure::Memory) => Stored::InMemory,
         };
         self.notes.precede(&batch, &stored, &self.registry, &mut self.store);
+        self.access.precede(&batch, &stored, &self.registry);
         let now_ms = self.clock.now_ms();
         let recorder = self.feed.as_deref().map(Feed::recorder);
         let Effects { changes, answers, unstored } =

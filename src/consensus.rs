@@ -19,7 +19,7 @@
 //! 1. A node that has been in a group stays in it, even if it is the only member left. A cluster can therefore shrink
 //!    to one node and grow again.
 //! 2. A new group is founded only when all members have answered that they are in no group. It starts with the data of
-//!    the member that has the most.
+//!    the member that has the most. No node founds or joins a group that would lack its data (see `consent`).
 //! 3. When a majority of the members is lost for good, an operator can let one of the remaining members [continue
 //!    alone](go_on_alone). This creates a successor of the old group. The old members join the successor when they come
 //!    back, if it lists them.
@@ -35,6 +35,7 @@
 
 mod alone;
 mod async_raft_log;
+mod consent;
 mod diagnosis;
 mod dismissal;
 mod dissent;
@@ -168,6 +169,11 @@ struct Inner {
     is_removed: AtomicBool,
     /// Whether the node had a Raft log when it started.
     had_group: bool,
+    /// Whether it has joined a group in this run that had begun without it.
+    has_joined_late: AtomicBool,
+    objection: Mutex<Option<consent::Objection>>,
+    /// The step that a restore of the cluster still needs, as of the last look without a leader.
+    missing_step: Mutex<Option<String>>,
     progress: parking_lot::RwLock<Progress>,
     /// How this node's list differs from what the voters have decided.
     dissent: Mutex<Option<dissent::Dissent>>,
@@ -262,6 +268,9 @@ impl Consensus {
         running.show_to(&members, &options, &mut VecDeque::new());
         let inner = Inner {
             had_group: running.log.last().is_some(),
+            has_joined_late: AtomicBool::new(false),
+            objection: Mutex::default(),
+            missing_step: Mutex::default(),
             dismissed_by: Mutex::new(dismissed_by),
             is_removed: AtomicBool::new(false),
             options,
@@ -331,6 +340,11 @@ impl Consensus {
     /// Returns whether this node has joined its group during this run, and has given up data of its own for that.
     pub(crate) fn has_replaced_rows(&self) -> bool {
         self.inner.base.has_replaced_rows.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether this node has joined a group during this run that had begun without it.
+    pub(crate) fn has_joined_late(&self) -> bool {
+        self.inner.has_joined_late.load(Ordering::Relaxed)
     }
 
     /// Returns why this node can't write its Raft log at present.
@@ -420,6 +434,7 @@ impl Consensus {
         let budget = inner.base.raft_log.budget();
         match envelope.request {
             Request::GroupStatus => Response::GroupStatus(inner.group_status().await),
+            Request::Fingerprints => inner.fingerprints().await.map_or(Response::Closed, Response::Fingerprints),
             _ if is_foreign(&lineage) => Response::AnotherGroup,
             Request::Outcomes(index) => Response::Outcomes(inner.base.outcomes.at(index)),
             // openraft stands still, and its queue of messages has no limit.

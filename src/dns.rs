@@ -24,7 +24,8 @@ pub(crate) async fn serve(app: Arc<App>, datagrams: Datagrams, listener: TcpList
     let responder = Arc::new(Responder::new(app));
     let of_datagrams = responder.clone();
     let _stop = datagrams.stop_on_drop();
-    let converse = move |stream, conn| tcp::converse(responder.clone(), stream, conn);
+    let turns = Arc::new(tcp::Turns::default());
+    let converse = move |stream, conn| tcp::converse(responder.clone(), turns.clone(), stream, conn);
     tokio::select! {
         _ = spawn_blocking(move || datagrams.serve(&of_datagrams)) => {}
         _ = server.run_connections(listener, converse, std::future::pending()) => {}

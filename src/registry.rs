@@ -34,6 +34,7 @@ mod cluster;
 mod configurations;
 mod dated;
 pub(crate) mod digest;
+mod dotted;
 mod hearing;
 mod held;
 pub(crate) mod isolation;
@@ -58,6 +59,7 @@ mod settings;
 mod slot;
 mod spellings;
 mod subscriptions;
+mod traces;
 pub(crate) mod unchecked;
 mod unlisted;
 
@@ -158,6 +160,8 @@ pub struct Registry {
     leases: Leases,
     /// The addresses of a single node's instances on other machines, which it notes for its next start.
     machines: machines::Machines,
+    /// The removed services that have had a heard instance in this run.
+    departed: dotted::Departed,
 }
 
 /// The result of looking up an instance: its service, and the instance itself. Either is `None` if it wasn't found.
@@ -585,6 +589,7 @@ impl Registry {
         if is_last {
             namespaces.remove(&key.namespace);
         }
+        self.departed.note(&service);
         drop(namespaces);
         self.settings_rows.fetch_sub(service.settings_row_count(), Ordering::Relaxed);
         self.services.fetch_sub(1, Ordering::Relaxed);

@@ -48,6 +48,7 @@ mod decoded;
 mod error;
 mod format1;
 mod options;
+pub(crate) mod origin;
 pub(crate) mod raft_log;
 mod report;
 mod restoration;
@@ -57,6 +58,7 @@ pub(crate) mod token_key;
 pub(crate) mod tools;
 pub(crate) mod upgrade;
 mod wal;
+pub(crate) mod withdrawals;
 
 use std::path::PathBuf;
 use std::sync::Arc;

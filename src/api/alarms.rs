@@ -9,7 +9,7 @@ use super::configurations::unknown;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
 use super::values::{rights, troubles};
-use super::{App, backups};
+use super::{App, backups, dns, empty};
 use crate::alarms::incidents::Sight;
 use crate::alarms::notifications::{Progress, Token};
 use crate::alarms::troubles::Finding;
@@ -32,12 +32,17 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 19] = [
+const TROUBLES: [(&str, u64, &str, Condition); 21] = [
+    (empty::ALERT, 0, "the node no longer seems to have lost its data", |app| {
+        Some(of_node(app, &empty::trouble(app)?))
+    }),
+    ("dns", 0, "the settings for DNS are in order again", |app| Some(of_node(app, &dns::trouble(app)?))),
     ("unfit", 1, "the node is ready again", |app| {
         Some(of_node(app, &app.unfit().map(|unfit| unfit.trouble.to_string()).or(app.cluster_trouble())?))
     }),
     ("leader", 1, "the cluster has a leader again", |app| {
-        (!app.consensus.as_ref()?.has_leader()).then(|| "the cluster has no leader".to_owned())
+        let group = app.consensus.as_ref().filter(|group| !group.has_leader())?;
+        Some(group.advice().map_or_else(|| "the cluster has no leader".to_owned(), |advice| of_node(app, &advice)))
     }),
     ("member", 10, "all members answer again", down),
     ("list", 20, "the member list is no longer outvoted", |app| {

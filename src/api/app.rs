@@ -13,6 +13,7 @@ use super::backups::Backups;
 use super::configurations;
 use super::current::Rounds;
 use super::dns;
+use super::empty::Beginning;
 use super::fitness::Unfit;
 use super::former::Former;
 use super::kit::recovery::Roll;
@@ -145,6 +146,7 @@ pub(crate) struct App {
     pub(crate) outsiders: outsiders::Shared,
     pub(super) lapse: Lapse,
     pub(super) former: Former,
+    pub(super) beginning: Beginning,
     pub(super) logouts: logouts::File,
     pub(crate) alarms: Alarms,
     pub(crate) backups: Backups,
@@ -180,6 +182,7 @@ impl App {
         let alarms = Alarms::default();
         *alarms.notifications.settings.write() = config.notify.0.clone();
         let own_names = own_names(&parts.members.own().ip);
+        let unsure_until_ms = dns::unsure_until_ms(&parts.console.restart, parts.clock.now_ms());
         let exposes = |name| config.metrics.exposes(name);
         Self {
             values: super::values::Shared::new(&config.secret_keys.0, parts.registry.configurations()),
@@ -197,7 +200,8 @@ impl App {
             logouts: logouts::File::restore(config, &parts.auth),
             auth: parts.auth,
             callers: Callers::new(config),
-            dns: dns::Shared::new(&config.dns),
+            dns: dns::Shared::new(&config.dns, unsure_until_ms),
+            beginning: Beginning::restore(config),
             own_names,
             traffic: parts.traffic,
             actuator: Actuator { info: exposes("info"), prometheus: exposes("prometheus"), collect: parts.collect },
@@ -331,7 +335,8 @@ impl App {
         let (status, obstacle) = self.status_and_obstacle(&self.registry.settings().switches());
         let unfit = self.unfit().map(|unfit| unfit.trouble.to_string());
         unfit.or_else(|| {
-            obstacle.filter(|_| !status.allows(true)).or_else(|| self.why_no_help_to_group()).map(str::to_owned)
+            let reason = obstacle.filter(|_| !status.allows(true)).or_else(|| self.why_no_help_to_group())?;
+            Some(self.consensus.as_ref().and_then(Consensus::advice).unwrap_or_else(|| reason.to_owned()))
         })
     }
 

@@ -2,7 +2,7 @@
 //!
 //! | name, before the suffix | stands for |
 //! |---|---|
-//! | `orders`, `orders.shop` | a service of `public`, in the default group or in `SHOP` |
+//! | `orders`, `orders.shop` | a service of the default namespace, in the default group or in `SHOP` |
 //! | `orders.dev.ns`, `orders.shop.dev.ns` | the same in the namespace `dev` |
 //! | `_http._tcp.` and one of these | the same service |
 //! | `0a000005.addr` | the address 10.0.0.5, which is the target of an SRV record |
@@ -10,27 +10,41 @@
 //! Resolvers change the letter case of a question, and the names of services and groups may contain dots. So several
 //! services can fit one name, and [`rank`] chooses. A look-up takes two searches in a hash table, however many services
 //! there are. It makes nobody a subscriber.
+//!
+//! A proxy drops its list when it hears that a service has no instance, so the node only says that if it knows:
+//!
+//! | a service without usable instances that has had no heard one in this run is [unknown](Found::Unknown) | to |
+//! |---|---|
+//! | while the node alert `empty` lasts, or the settings let DNS serve no namespace | all questions |
+//! | while restored instances wait for their clients after a long downtime | all questions |
+//! | for five minutes after a start without stored instances | questions for SRV, which no search list asks |
+
+mod faults;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
 use super::admit::callers;
-use super::{Admitted, App};
+use super::{Admitted, App, empty};
 use crate::auth::Area;
+use crate::model::ServiceKey;
 use crate::model::address::is_label;
-use crate::model::dns::{ADDRESS_LABEL, NAMESPACE_LABEL, Records};
+use crate::model::command::Presumption;
+use crate::model::dns::{ADDRESS_LABEL, MAX_NAME_CHARS, NAMESPACE_LABEL, Records};
 use crate::model::plural::some_of;
-use crate::model::{DEFAULT_NAMESPACE, ServiceKey};
+use crate::model::restart::Restart;
 use crate::push::list::{callable, host};
-use crate::registry::Service;
+use crate::registry::{Namespace, Service, ServiceView};
 use crate::settings::Config;
 use crate::settings::dns::{DnsSettings, NAMESPACES_KEY};
-use crate::wire::dns::{Zone, address_in};
+use crate::wire::dns::{Zone, address_in, is_foreign_target};
+pub(crate) use faults::check_reload;
+pub(super) use faults::trouble;
 
-/// The longest name in DNS has this many characters.
-const MAX_NAME_CHARS: usize = 253;
+/// After a start without stored instances, their clients have this many ms to register.
+const RETURN_MS: u64 = 300_000;
 
 /// What has become of a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,10 +59,12 @@ pub(crate) enum Outcome {
     Unready,
     /// The asker has sent too many, and gets no answer.
     Limited,
+    /// The node can't know yet whether the service has instances.
+    Unknown,
 }
 
 /// The labels of the outcomes in the metrics, in the order of their variants.
-const OUTCOMES: [&str; 7] = ["answered", "empty", "ambiguous", "refused", "malformed", "unready", "limited"];
+const OUTCOMES: [&str; 8] = ["answered", "empty", "ambiguous", "refused", "malformed", "unready", "limited", "unknown"];
 
 /// The settings and the counters of DNS.
 pub(crate) struct Shared {
@@ -57,11 +73,24 @@ pub(crate) struct Shared {
     pub(super) refusals: Warnings,
     /// The warnings about names that the asker has probably meant well.
     failures: Warnings,
+    /// Until this time in ms, a service may only be missing because the node has started without stored instances.
+    pub(crate) unsure_until_ms: AtomicU64,
+    /// Whether the log has said that the node can't resolve the host names of instances.
+    has_explained_hosts: AtomicBool,
+    faults: Mutex<faults::Faults>,
+}
+
+/// Returns until when a node that starts at `now_ms` can't know of all services.
+pub(super) fn unsure_until_ms(restart: &Restart, now_ms: u64) -> u64 {
+    if restart.restored.instances == 0 { now_ms + RETURN_MS } else { 0 }
 }
 
 impl Shared {
-    pub(super) fn new(settings: &DnsSettings) -> Self {
+    pub(super) fn new(settings: &DnsSettings, unsure_until_ms: u64) -> Self {
         Self {
+            unsure_until_ms: unsure_until_ms.into(),
+            has_explained_hosts: AtomicBool::new(false),
+            faults: Mutex::default(),
             settings: RwLock::new(settings.clone()),
             counts: Default::default(),
             refusals: Warnings::default(),
@@ -104,17 +133,12 @@ pub(crate) fn follow(app: &App, config: &Config) {
         callers::forget(app);
     }
     settings.namespaces.clone_from(&config.dns.namespaces);
-    if settings.is_enabled && namespaces(app, &settings).is_empty() {
-        tracing::warn!("DNS has no login, so with authentication it finds no service until {NAMESPACES_KEY} is set");
-    }
+    *app.dns.faults.lock() = faults::Faults::of(&settings, config);
 }
 
 /// Returns the ids of the namespaces that DNS serves.
-fn namespaces<'s>(app: &App, settings: &'s DnsSettings) -> Vec<&'s str> {
-    if settings.namespaces.is_empty() && !app.auth.guards(Area::Clients) {
-        return vec![DEFAULT_NAMESPACE];
-    }
-    settings.namespaces.iter().map(String::as_str).collect()
+fn namespaces<'s>(app: &App, settings: &'s DnsSettings) -> impl Iterator<Item = &'s str> + use<'s> {
+    settings.served(app.auth.guards(Area::Clients))
 }
 
 /// What a name stands for.
@@ -123,13 +147,18 @@ pub(crate) enum Found {
     Outside,
     /// The name is the suffix itself.
     Zone,
+    /// No service has this name, or a name below it.
+    Missing,
+    /// The name exists, but has no records.
     Nothing,
+    /// The node can't know yet whether a service of this name has instances.
+    Unknown,
     Records(Arc<Records>),
     Ambiguous,
 }
 
-/// Looks up a name, which is in lower case and has no final dot.
-pub(crate) fn look_up(app: &App, _: &Admitted, name: &str) -> Found {
+/// Looks up a name, which is in lower case and has no final dot. `is_srv` says whether SRV records are wanted.
+pub(crate) fn look_up(app: &App, _: &Admitted, name: &str, is_srv: bool) -> Found {
     let settings = app.dns.settings.read();
     let zone = Zone { suffix: &settings.suffix, ttl_s: settings.ttl_s };
     let Some(below) = before(name, zone.suffix) else {
@@ -138,20 +167,61 @@ pub(crate) fn look_up(app: &App, _: &Admitted, name: &str) -> Found {
     if let Some(ip) = before(below, ADDRESS_LABEL).and_then(address_in) {
         return Found::Records(Arc::new(zone.records_of_addresses([ip])));
     }
-    match best_fits(app, &settings, below).as_slice() {
-        [service] => Found::Records(service.records(|view| zone.records(callable(view).iter().map(host)))),
+    let may_lack_services = || {
+        empty::is_raised(app)
+            || namespaces(app, &settings).next().is_none()
+            || is_srv && app.clock.now_ms() < app.dns.unsure_until_ms.load(Ordering::Relaxed)
+    };
+    let asked = Asked::new(app, &settings, below);
+    let fits = asked.best_fits();
+    match fits.as_slice() {
+        [] => {
+            asked.warn_if_unserved(app);
+            // A resolver that asks label by label must get past the names above a service.
+            let is_above = asked.is_above_service(app);
+            if (is_srv || !is_above) && may_lack_services() && !asked.has_departed(app) {
+                return Found::Unknown;
+            }
+            return if is_above { Found::Nothing } else { Found::Missing };
+        }
+        [service] => {
+            let records = service.records(|view| encode(app, zone, service.key(), view));
+            if !records.is_empty() {
+                return Found::Records(records);
+            }
+        }
         several if several.iter().any(|service| !service.is_empty()) => {
             let describe = |key: &ServiceKey| format!("{} in {}", key.name, key.namespace);
             let mut names: Vec<String> = several.iter().map(|service| describe(service.key())).collect();
             names.sort_unstable();
             app.dns.failures.warn(app, format!("DNS can't answer for {name}, because it fits {}", some_of(&names)));
-            Found::Ambiguous
+            return Found::Ambiguous;
         }
-        _ => {
-            warn_if_unserved(app, &settings, below);
-            Found::Nothing
-        }
+        _ => {}
     }
+    let awaits_clients = |service: &Arc<Service>| service.any(|slot| slot.presumption() == Some(Presumption::Restored));
+    let is_heard = || fits.iter().any(|service| service.has_been_heard()) || asked.has_departed(app);
+    if (may_lack_services() || fits.iter().any(awaits_clients)) && !is_heard() {
+        Found::Unknown
+    } else {
+        Found::Nothing
+    }
+}
+
+fn encode(app: &App, zone: Zone<'_>, key: &ServiceKey, view: &ServiceView) -> Records {
+    let usable = callable(view);
+    if !app.dns.has_explained_hosts.load(Ordering::Relaxed)
+        && let Some((slot, _)) = usable.iter().find(|(slot, _)| is_foreign_target(slot.ip()))
+        && !app.dns.has_explained_hosts.swap(true, Ordering::Relaxed)
+    {
+        tracing::warn!(
+            service = &*key.name,
+            host = slot.ip(),
+            "DNS can't resolve the host name of an instance, so a proxy needs a resolver that forwards {} to this node",
+            zone.suffix
+        );
+    }
+    zone.records(usable.iter().map(host))
 }
 
 /// Returns what stands before the last `labels` of a name, if it ends with these.
@@ -159,67 +229,113 @@ fn before<'n>(name: &'n str, labels: &str) -> Option<&'n str> {
     name.strip_suffix(labels)?.strip_suffix('.')
 }
 
-/// Splits a name without its suffix into the part that names a service, and the id of the namespace in lower case.
-fn split(below: &str) -> Option<(&str, &str)> {
-    let (service, namespace) = match before(below, NAMESPACE_LABEL) {
-        Some(both) => both.rsplit_once('.')?,
-        None => (below, DEFAULT_NAMESPACE),
-    };
-    let mut labels = service.splitn(3, '.');
-    let has_pair = labels.by_ref().take(2).all(|label| label.starts_with('_'));
-    match labels.next() {
-        Some(after_pair) if has_pair => Some((after_pair, namespace)),
-        Some(_) | None => Some((service, namespace)),
+/// Returns a name without a prefix of this many labels that begin with `_`, if it has one.
+fn after_prefix(name: &str, labels: usize) -> Option<&str> {
+    (0..labels).try_fold(name, |name, _| Some(name.strip_prefix('_')?.split_once('.')?.1))
+}
+
+/// A name without its suffix, taken apart.
+struct Asked<'a> {
+    settings: &'a DnsSettings,
+    whole: &'a str,
+    /// The part before the namespace, which may be empty.
+    local: &'a str,
+    /// The id of the namespace, in any letter case.
+    id: &'a str,
+    /// The ids of the served namespaces that the name can mean, each with its services if it has any.
+    namespaces: Vec<(&'a str, Option<Arc<Namespace>>)>,
+}
+
+impl<'a> Asked<'a> {
+    fn new(app: &App, settings: &'a DnsSettings, whole: &'a str) -> Self {
+        let (local, id) = match before(whole, NAMESPACE_LABEL) {
+            Some(both) => both.rsplit_once('.').unwrap_or(("", both)),
+            None => (whole, settings.default_namespace()),
+        };
+        let ids = namespaces(app, settings).filter(|served| served.eq_ignore_ascii_case(id));
+        Self { settings, whole, local, id, namespaces: ids.map(|id| (id, app.registry.namespace(id))).collect() }
+    }
+
+    /// Tells the operator why a name in an existing namespace is not found. The asker learns nothing.
+    fn warn_if_unserved(&self, app: &App) {
+        if self.namespaces.is_empty() && app.registry.namespace(self.id).is_some() {
+            let line = format!("DNS is asked about the namespace {}, which {NAMESPACES_KEY} lacks", self.id);
+            app.dns.failures.warn(app, line);
+        }
+    }
+
+    /// Returns the part that names a service.
+    fn service(&self) -> &'a str {
+        after_prefix(self.local, 2).unwrap_or(self.local)
+    }
+
+    fn in_default_group(&self, name: &str) -> String {
+        let mut dotted = [name, ".", &self.settings.default_group].concat();
+        dotted.make_ascii_lowercase();
+        dotted
+    }
+
+    fn populated(&self) -> impl Iterator<Item = &Arc<Namespace>> {
+        self.namespaces.iter().filter_map(|(_, namespace)| namespace.as_ref())
+    }
+
+    fn fits(&self, name: &str) -> Vec<Arc<Service>> {
+        let (in_default_group, mut fits) = (self.in_default_group(name), Vec::new());
+        for namespace in self.populated() {
+            let unnamed = namespace.dotted(&in_default_group).into_iter();
+            fits.extend(unnamed.filter(|service| service.key().group() == self.settings.default_group));
+            fits.extend(namespace.dotted(name));
+        }
+        fits
+    }
+
+    /// Returns those services with the best [`rank`] among all that fit.
+    fn best_fits(&self) -> Vec<Arc<Service>> {
+        let mut fits = self.fits(self.service());
+        if fits.len() > 1 {
+            let best = fits.iter().map(|service| rank(self.settings, service)).max();
+            fits.retain(|service| Some(rank(self.settings, service)) >= best);
+        }
+        fits
+    }
+
+    /// Whether a service or an address has a name that ends with this one.
+    fn is_above_service(&self, app: &App) -> bool {
+        let is_above = |namespace: &Arc<Namespace>| {
+            self.local.is_empty() || namespace.has_below([self.local, &self.in_default_group(self.local)])
+        };
+        self.whole == ADDRESS_LABEL
+            || self.whole == NAMESPACE_LABEL
+                && namespaces(app, self.settings).any(|id| app.registry.namespace(id).is_some())
+            || self.populated().any(is_above)
+            || after_prefix(self.local, 1).is_some_and(|name| !self.fits(name).is_empty())
+    }
+
+    fn has_departed(&self, app: &App) -> bool {
+        let names = [self.service(), &self.in_default_group(self.service())];
+        self.namespaces.iter().any(|(id, _)| names.iter().any(|name| app.registry.has_departed(id, name)))
     }
 }
 
-/// Returns those services with the best [`rank`] among all that fit a name without its suffix.
-fn best_fits(app: &App, settings: &DnsSettings, below: &str) -> Vec<Arc<Service>> {
-    let Some((name, namespace)) = split(below) else { return Vec::new() };
-    let mut in_default_group = [name, ".", &settings.default_group].concat();
-    in_default_group.make_ascii_lowercase();
-    let mut fits = Vec::new();
-    let ids = namespaces(app, settings).into_iter().filter(|id| id.eq_ignore_ascii_case(namespace));
-    for namespace in ids.filter_map(|id| app.registry.namespace(id)) {
-        let unnamed = namespace.dotted(&in_default_group).into_iter();
-        fits.extend(unnamed.filter(|service| service.key().group() == settings.default_group));
-        fits.extend(namespace.dotted(name));
-    }
-    if fits.len() > 1 {
-        let best = fits.iter().map(|service| rank(settings, service)).max();
-        fits.retain(|service| Some(rank(settings, service)) >= best);
-    }
-    fits
-}
-
-/// Of the services that fit one name, the greatest rank wins: first the default group, and then lower case. A service
-/// without instances is mostly a leftover that waits for its removal, so it loses a tie.
-fn rank(settings: &DnsSettings, service: &Service) -> [bool; 5] {
+/// Of the services that fit one name, the greatest rank wins: first the default group, then one with instances, and then
+/// lower case. A service without instances is mostly a leftover that waits for its removal.
+fn rank(settings: &DnsSettings, service: &Service) -> [bool; 6] {
     let key = service.key();
     let is_lower = |text: &str| !text.contains(|c: char| c.is_ascii_uppercase());
     [
+        key.group().eq_ignore_ascii_case(&settings.default_group),
+        !service.is_empty(),
         key.group() == settings.default_group,
         is_lower(key.plain_name()),
         is_lower(key.group()),
         is_lower(&key.namespace),
-        !service.is_empty(),
     ]
-}
-
-/// Tells the operator why a name in an existing namespace gets an empty answer. The asker learns nothing.
-fn warn_if_unserved(app: &App, settings: &DnsSettings, below: &str) {
-    if let Some((_, id)) = split(below)
-        && !namespaces(app, settings).iter().any(|served| served.eq_ignore_ascii_case(id))
-        && app.registry.namespace(id).is_some()
-    {
-        app.dns.failures.warn(app, format!("DNS is asked about the namespace {id}, which {NAMESPACES_KEY} lacks"));
-    }
 }
 
 /// Returns how many seconds a resolver may keep an address of this service, if this node serves its namespace by DNS.
 pub(super) fn ttl_s(app: &App, key: &ServiceKey) -> Option<u32> {
     let settings = app.dns.settings.read();
-    let is_served = settings.is_enabled && namespaces(app, &settings).contains(&&*key.namespace);
+    let is_served = settings.is_enabled && namespaces(app, &settings).any(|id| *id == *key.namespace);
     if is_served { Some(settings.ttl_s) } else { None }
 }
 
@@ -250,7 +366,7 @@ pub(crate) fn name_of(app: &App, service: &Arc<Service>) -> Naming {
         lower.split('.').all(is_label)
             && lower.len() + ".".len() + settings.suffix.len() <= MAX_NAME_CHARS
             && before(&lower, ADDRESS_LABEL).and_then(address_in).is_none()
-            && matches!(best_fits(app, &settings, &lower).as_slice(), [only] if Arc::ptr_eq(only, service))
+            && matches!(Asked::new(app, &settings, &lower).best_fits().as_slice(), [only] if Arc::ptr_eq(only, service))
     };
     let names = [plain.to_owned(), grouped.clone(), in_namespace(plain), in_namespace(&grouped)];
     names

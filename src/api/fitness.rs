@@ -48,7 +48,12 @@ impl App {
         if self.members.own().address() == address {
             return self.own_unready();
         }
-        self.cluster.as_ref()?.peers().links.get(address)?.pulse()?.trouble.clone()
+        match self.cluster.as_ref()?.peers().links.get(address)? {
+            Link::Answers(pulse) => pulse.trouble,
+            Link::Refuses { is_ready: false } => Some("it refuses this member; see its own status".to_owned()),
+            Link::Foreign { is_ready: false, .. } => Some("it is not in this cluster; see its own status".to_owned()),
+            _ => None,
+        }
     }
 
     /// Like [`unready`](Self::unready), but an unfit member counts as ready if it knows of no better one.
@@ -87,7 +92,10 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         None => app.consensus.as_ref().is_some_and(|group| !group.has_caught_up()),
         Some(trouble) => trouble == Trouble::Behind,
     };
+    let (empty_since_ms, seems_empty) = super::empty::for_pulse(app);
     Pulse {
+        empty_since_ms,
+        seems_empty,
         is_catching_up: is_behind && group.is_some(),
         is_unled: !super::current::is_led(app),
         trouble: app.own_unready(),
@@ -169,7 +177,11 @@ fn signs(app: &App) -> Signs {
         failure: app.commit.status().failure(),
         log_failure: log_failure(app),
         turns: app.commit.status().turns(),
-        applied: app.consensus.as_ref().map(|group| group.applied_index().unwrap_or_default()),
+        applied: app
+            .consensus
+            .as_ref()
+            .filter(|group| !group.has_objection())
+            .map(|group| group.applied_index().unwrap_or_default()),
         is_dismissed: app.consensus.as_ref().is_some_and(Consensus::is_dismissed),
         lacking_keys: if links.is_empty() { Vec::new() } else { super::values::troubles::lacking_keys(app) },
         links,

@@ -48,7 +48,8 @@ fn refusal(app: &App) -> Option<String> {
         return Some(format!("an operator has set the status {}", status.name()));
     }
     if app.has_group() && !current::is_led(app) {
-        return Some("this member reaches no leader, which needs a majority of the members".into());
+        let usual = || "this member reaches no leader, which needs a majority of the members".into();
+        return Some(app.consensus.as_ref().and_then(|group| group.advice()).unwrap_or_else(usual));
     }
     room::lack_of_space(app, true)
 }
@@ -60,7 +61,8 @@ fn all_members(app: &App) -> Vec<Member> {
     for member in app.members.all() {
         let address = member.address();
         let state = state_word(member.state).into();
-        all.push(Member { state, leader: leader.as_ref() == Some(&address), is_self: address == own, address });
+        let (is_self, reason) = (address == own, app.trouble_of(&address));
+        all.push(Member { state, leader: leader.as_ref() == Some(&address), is_self, reason, address });
     }
     all
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::schedule::{Round, interval_ms};
-use super::series::{Backup, Files, OtherSeries, Series, outdated};
+use super::series::{Apart, Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
 use crate::os::files::{Identity, Space, uncache};
 use crate::os::mount::{self, Mount};
@@ -200,6 +200,13 @@ impl<'a> Rounds<'a> {
         if mount != Mount::of(dir) || self.is_away(&mount, &files) {
             return Err(mount::away(dir));
         }
+        if self.is_missing(&mount, &files) {
+            return Err(mount::away(dir) + ". If it is gone for good, set nacre.backup.dir to another path");
+        }
+        let is_apart = self.options.data_dir.as_deref().is_some_and(|data| Mount::of(data) != mount);
+        let apart =
+            is_apart.then(|| Apart { dir: dir.display().to_string(), root: mount.root().display().to_string() });
+        let is_news = apart != self.series.apart;
         self.mount = Some(mount);
         DirBuilder::new().recursive(true).with_mode(0o700).create(dir).map_err(unusable)?;
         check_writable(dir).map_err(unusable)?;
@@ -219,7 +226,20 @@ impl<'a> Rounds<'a> {
             self.backups.clear();
         }
         self.note_others(&files);
+        self.series.apart = apart;
+        if is_news {
+            self.save();
+        }
         Ok(())
+    }
+
+    /// Whether the folder had a disk of its own in the last run, which nobody has mounted in this one. Nor has anybody
+    /// moved the backups to the `mount` on which the folder is now.
+    fn is_missing(&self, mount: &Mount, files: &Files) -> bool {
+        let is_gone = |Apart { dir, root }: &Apart| {
+            *dir == self.options.dir.display().to_string() && !mount.root().starts_with(root)
+        };
+        self.mount.is_none() && self.series.apart.as_ref().is_some_and(is_gone) && !self.series.is_among(files)
     }
 
     /// Whether the folder is on another file system than at the last look, and the node's own are not among its `files`.

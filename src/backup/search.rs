@@ -69,6 +69,13 @@ pub(crate) fn search(job: &Job<'_>, source: &Path, until_ms: u64) -> Result<Foun
     Ok(found)
 }
 
+/// Returns the latest sound backup in `dir` that has data, and was made before `time_ms`.
+pub(crate) fn find_older_data(dir: &Path, time_ms: u64) -> Option<PathBuf> {
+    let found = search(&Job { dir: PathBuf::new(), progress: &|_, _, _| {} }, dir, time_ms).ok()?;
+    let counts = |summary: &Summary| summary.has_data && summary.date_ms.is_some_and(|ms| ms < time_ms);
+    Some(found.candidates.into_iter().rfind(|candidate| counts(&candidate.summary))?.file)
+}
+
 /// Sorts the `files` in `dir` into their series. In a folder without one, each export stands for a series of its own,
 /// because nothing says which node it is from.
 fn group(dir: &Path, files: &Files) -> Vec<Listed> {

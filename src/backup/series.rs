@@ -65,6 +65,15 @@ pub(super) struct Series {
     /// The earlier series of this data folder whose files were missing, the latest first.
     #[serde(default)]
     paused: Vec<Series>,
+    /// This is set if the folder for backups was on another file system than the data at the last look.
+    pub(super) apart: Option<Apart>,
+}
+
+/// The paths of a folder and of its mount point. The numbers of a file system change with a remount.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Apart {
+    pub(super) dir: String,
+    pub(super) root: String,
 }
 
 /// The backups in the folder that belong to one other series.

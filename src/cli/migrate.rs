@@ -31,13 +31,15 @@ use std::process::ExitCode;
 use crate::cli::exit::{self, MISCONFIGURED, fail, print};
 use crate::cli::migrate::flags::MigrateFlags;
 use crate::client::Login;
+use crate::client::endpoint::encoded;
 use crate::client::reader::{Generation, Reader};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::model::verdict::Verdict;
 use crate::os::clock::wall_now_us;
 use crate::settings::{Config, Flags, environment};
 use crate::store::tools::{self, Job, Owner};
 use crate::telemetry::progress::Bar;
+use crate::wire::inventory::Status;
 pub(crate) use changes::Changes;
 use changes::Fingerprints;
 pub(crate) use configurations::read_namespace;
@@ -82,6 +84,7 @@ pub(crate) fn run(
     tools::check_vacant(&job)?;
     let source = open(flags, progress)?;
     let (harvest, created) = read(&source, flags, config)?;
+    check_all_is_read(&source, created.iter().chain(&harvest.namespaces_in_use()))?;
     let fingerprints = harvest.fingerprints();
     let advice = config.advice_after_nacos_2().filter(|_| source.generation != Generation::One);
     let (rows, mut report) = harvest.finish(&source, &created, (!flags.dry_run).then(|| job.dir.clone()), advice);
@@ -113,6 +116,25 @@ pub(crate) fn verify(
 
 fn open<'a>(flags: &MigrateFlags, progress: &'a (dyn Fn(&str, u64, Option<u64>) + Sync)) -> Result<Reader<'a>> {
     Reader::open(&flags.from, Login::of(flags.username.as_deref(), flags.password.as_deref())?, progress)
+}
+
+/// Fails if the server is a nacre with values or maintenances, for which Nacos has no routes.
+fn check_all_is_read<'n>(source: &Reader<'_>, namespaces: impl Iterator<Item = &'n String>) -> Result<()> {
+    let Some(status) = source.glance("/v1/status").and_then(|json| serde_json::from_value::<Status>(json).ok()) else {
+        return Ok(());
+    };
+    let mut has_values = false;
+    for id in BTreeSet::from_iter(namespaces) {
+        has_values |= !source.array(&format!("/v1/cs/values?namespaceId={}", encoded(id)))?.is_empty();
+    }
+    if has_values || !status.maintenances.is_empty() {
+        return Err(Error::Refused(
+            "nothing was copied: the server is a nacre with values or maintenances, which this command would leave behind. \
+             Make a backup there, and use `nacre store restore`"
+                .into(),
+        ));
+    }
+    Ok(())
 }
 
 /// Reads all data of the server. Also returns the ids of the namespaces that somebody has created.

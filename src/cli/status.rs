@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::remote::{self, Remote, ServerFlags};
-use super::terminal;
+use super::terminal::{self, span};
 use crate::error::{Error, Result};
 use crate::model::plural::counted;
 use crate::model::restart::Restoration;
@@ -86,7 +86,7 @@ fn text(place: &str, status: &Status) -> String {
         ("Configurations", vec![counts.configurations.to_string()]),
         ("Last start", start(&status.last_start)),
         ("Last restore", status.last_restore.iter().map(restore).collect()),
-        ("Backups", status.backups.iter().map(backups).collect()),
+        ("Backups", or("none", status.backups.iter().map(backups).collect())),
         ("Incidents", or("none", first(&status.incidents, incident))),
         ("Maintenances", or("none", first(&status.maintenances, maintenance))),
         ("Node alerts", or("none", alerts)),
@@ -107,8 +107,12 @@ fn maintenance(one: &Maintenance) -> String {
     format!("{} of {} since {} by {}{reason}", one.address(), one.service, terminal::time(one.since_ms), one.author())
 }
 
-fn member(Member { address, state, leader, is_self }: &Member) -> String {
-    format!("{address} {state}{}{}", if *leader { ", leader" } else { "" }, if *is_self { ", this node" } else { "" })
+fn member(Member { address, state, leader, is_self, reason }: &Member) -> String {
+    let roles = [(*leader, ", leader"), (*is_self, ", this node")].map(|(has, role)| if has { role } else { "" });
+    // The state has the reason of this node.
+    let unready =
+        reason.as_ref().map(|why| if *is_self { ", not ready".to_owned() } else { format!(", not ready: {why}") });
+    format!("{address} {state}{}{}", roles.concat(), unready.unwrap_or_default())
 }
 
 fn incident(Incident { service, detail, reason, since_ms, subscribers }: &Incident) -> String {
@@ -139,13 +143,5 @@ fn backups(Backups { latest_ms, unsaved_for_ms }: &Backups) -> String {
     match unsaved_for_ms {
         Some(ms) => format!("{latest}; the oldest unsaved change is {} old", span(*ms)),
         None => format!("{latest}; no unsaved change"),
-    }
-}
-
-fn span(ms: u64) -> String {
-    match ms / 1_000 {
-        ..120 => format!("{:.1} s", ms as f64 / 1e3),
-        seconds @ ..7_200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3_600),
     }
 }

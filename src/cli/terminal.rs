@@ -118,6 +118,15 @@ fn wrapped(text: &str, most: u16) -> String {
     drawn(table, &[most - GAP]).trim_end().replace('\n', "\n  ") + "\n"
 }
 
+/// Formats a length of time.
+pub(super) fn span(ms: u64) -> String {
+    match ms / 1_000 {
+        ..120 => format!("{:.1} s", ms as f64 / 1e3),
+        seconds @ ..7_200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3_600),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use unicode_width::UnicodeWidthStr as _;

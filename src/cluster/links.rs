@@ -52,6 +52,10 @@ pub(crate) struct Pulse {
     pub(crate) rejected: Box<[rejections::Listed]>,
     /// The keys with which it can decrypt secrets.
     pub(crate) secret_keys: Box<[KeyId]>,
+    /// When the oldest store of its cluster began, in Unix ms, if all began empty (`api::empty`).
+    pub(crate) empty_since_ms: Option<u64>,
+    /// Whether it has the node alert `empty`.
+    pub(crate) seems_empty: bool,
 }
 
 /// The result of the latest question to a peer.

@@ -114,14 +114,14 @@ fn is_for_memory(command: &Command) -> bool {
     matches!(command, Command::Switch(SwitchChange { debug: true, .. }))
 }
 
-/// Whether a command changes agreed data, apart from the health of instances and from what the node cleans up.
+/// Whether a command changes agreed data, apart from the results of health checks and from what the node cleans up.
 fn is_lasting(command: &Command, cause: Cause, steps: &[Step]) -> bool {
     // A publication also writes a row of another kind. A command that only changes the history is the node's own pruning.
     let is_history = |kind| matches!(kind, RowKind::Revisions | RowKind::TextPieces | RowKind::ChangeSets);
     let counts = |kind: RowKind| kind.is_agreed() && !is_history(kind);
     steps.iter().any(|step| matches!(step, Step::Row { row, .. } if counts(RowKind::of(row))))
         && !command.is_observed()
-        && !matches!(cause, Cause::HealthRequest | Cause::Empty)
+        && cause != Cause::Empty
 }
 
 /// Returns `false` if a step must be dropped. That is the case if the step makes an instance unhealthy or removes it

@@ -4,7 +4,7 @@
 //! 1. **Replay the log.** A [`Loader`] applies its rows to the empty registry.
 //! 2. **Set the clock.** Every new stamp must be later than the stored ones, even if the system clock was set back.
 //! 3. **Decide the health** of the ephemeral instances, which the log doesn't have (see [`health`]).
-//! 4. **Record damage**, so that later starts still know that something may be missing.
+//! 4. **Record damage**, so that later starts still know that something may be missing. Withdrawn [`access`] stays so.
 //! 5. **Open a new generation** of the log. If that fails, the node serves what it has read, and tries again later.
 //!
 //! The timers and the journal need every instance, but no first answer needs them. So they get the restored data
@@ -19,6 +19,7 @@
 //! downtime. So a restored instance expires after its usual timeout unless its client is heard, and step 3 keeps it from
 //! callers at once if it is probably dead.
 
+mod access;
 mod forget;
 mod health;
 
@@ -34,6 +35,7 @@ use crate::model::{Row, format};
 use crate::os::clock::wall_now_ms;
 use crate::registry::{Loader, Registry, Rest};
 use crate::store::{Decoded, Progress, RestoreReport, Store, StoreError};
+pub(super) use access::AccessNotes;
 pub(super) use health::HealthNotes;
 
 /// What a start does with the stored ephemeral instances.
@@ -51,6 +53,7 @@ pub(super) struct Restored {
     pub(super) failure: Option<StoreError>,
     pub(super) time: ClusterTime,
     pub(super) notes: HealthNotes,
+    pub(super) access: AccessNotes,
 }
 
 /// Opens the store and fills the empty `registry` with its rows. `now_ms` is the time of the `AwakeClock`.
@@ -65,11 +68,12 @@ pub(super) fn restore(
     let time = start.set_clock();
     let notes = start.decide_health();
     start.record_damage()?;
+    let access = start.keep_access_withdrawn()?;
     let failure = start.open_generation().err();
     if ephemeral == Ephemeral::Forget {
         start.forget_instances(failure.clone())?;
     }
-    Ok(Restored { store: start.store, report: start.report, failure, time, notes })
+    Ok(Restored { store: start.store, report: start.report, failure, time, notes, access })
 }
 
 /// A start whose log has been replayed.

@@ -476,6 +476,7 @@ fn a_store_that_is_mended_row_by_row_is_not_stuck() {
     std::fs::remove_dir_all(dir.path()).unwrap();
     let mut committer = Committer {
         notes: Default::default(),
+        access: Default::default(),
         registry,
         store,
         clock: AwakeClock::starting_at(1),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::consent::EMPTY;
 use super::group::{ASK_LIMIT, has_vote};
 use super::message::{GroupStatus, Request};
 use super::types::Id;
@@ -9,6 +10,13 @@ use super::{Consensus, Inner};
 use crate::cluster::message::Failure;
 
 impl Consensus {
+    /// Returns what an operator has to do before this node can get a leader, if that follows from a restore or from the
+    /// data of the members.
+    pub(crate) fn advice(&self) -> Option<String> {
+        let objection = self.inner.objection.lock().as_ref().map(|(text, _)| text.clone());
+        objection.or_else(|| self.inner.missing_step.lock().clone()).filter(|_| !self.has_leader())
+    }
+
     /// Returns what a change is waiting for at this moment.
     pub(crate) fn why_slow(&self) -> String {
         let inner = &self.inner;
@@ -51,6 +59,46 @@ impl Inner {
     fn silent(&self, others: &BTreeMap<String, GroupStatus>) -> BTreeSet<String> {
         let peers = self.members.others().into_iter().filter(|peer| !peer.is_nacos()).map(|peer| peer.address());
         peers.filter(|address| !others.contains_key(address)).collect()
+    }
+
+    /// Finds the step that is left of a restore, and logs it if it is news. `is_lost` says whether the group has been
+    /// without a leader for long. Returns whether there is such a step, or an objection.
+    pub(super) async fn note_missing_step(&self, others: &BTreeMap<String, GroupStatus>, is_lost: bool) -> bool {
+        let step = if is_lost { self.find_missing_step(&self.group_status().await, others) } else { None };
+        let before = std::mem::replace(&mut *self.missing_step.lock(), step.clone());
+        if let Some(text) = step.as_ref().filter(|_| step != before) {
+            tracing::error!("{text}");
+        }
+        step.is_some() || self.objection.lock().is_some()
+    }
+
+    fn find_missing_step(&self, own: &GroupStatus, others: &BTreeMap<String, GroupStatus>) -> Option<String> {
+        let all = || others.values().chain([own]);
+        let named = |has_log: bool| {
+            let addresses = all().filter(|one| one.last.is_some() == has_log).map(|one| &*one.address);
+            Vec::from_iter(BTreeSet::from_iter(addresses)).join(", ")
+        };
+        let Some(latest) = all().filter(|one| one.last.is_some()).max_by_key(|one| one.last) else {
+            let silent = Vec::from_iter(self.silent(others)).join(", ");
+            return (self.options.is_restored && !silent.is_empty()).then(|| {
+                format!(
+                    "the restored cluster only begins when all members run. Start {silent}, after {EMPTY} where the backup \
+                     was not restored"
+                )
+            });
+        };
+        let voting = all().filter(|one| latest.voters.contains(&one.id)).count();
+        let new = all().filter(|one| one.last.is_none() && !latest.voters.contains(&one.id)).count();
+        // With the voters that don't answer, a majority is still possible unless others have taken their places.
+        let possible = latest.voters.len().saturating_sub(new).max(voting);
+        (possible * 2 <= latest.voters.len() && new > 0 && !all().any(|one| one.is_led)).then(|| {
+            format!(
+                "the cluster has no majority, because there is no Raft log on {}. To finish a restore, stop {} and run {EMPTY} \
+                 there. If disks were lost instead, run `nacre store go-on-alone` on one of these",
+                named(false),
+                named(true)
+            )
+        })
     }
 
     /// Logs why persistent data can't be changed and what an operator can do.

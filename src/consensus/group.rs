@@ -2,7 +2,8 @@
 //!
 //! A cluster normally keeps its Raft group forever. But if a majority of the members is lost for good, an operator can
 //! let a remaining member start a new group, the successor of the old one. Members that come back later join the
-//! successor if it lists them. Nothing else makes a node change its group. A node without a log joins any group.
+//! successor if it lists them. Nothing else makes a node change its group. A node without a log joins any group
+//! that has its data.
 //!
 //! Every group has a random number. A [`Lineage`] consists of this number and the numbers of all earlier groups. Every
 //! message contains the lineage of its sender, and nodes only cooperate if their lineages are the same.
@@ -11,6 +12,7 @@
 //! snapshot. Raft only sends a snapshot to members that need a deleted log entry. So the log begins with entry 1, and
 //! entry 0 counts as deleted.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -96,8 +98,11 @@ fn founder<'a>(listed: &[String], statuses: &'a BTreeMap<String, GroupStatus>) -
     if !listed.iter().all(is_free) {
         return None;
     }
-    // Choose the member with the most rows. Among equals, choose the first address in alphabetical order.
-    let first = statuses.iter().max_by(|(a, one), (b, other)| one.rows.cmp(&other.rows).then_with(|| b.cmp(a)));
+    // Choose the member with the most rows. Among equals, choose the first address in alphabetical order. All members
+    // must come to the same result, so a number only counts if all tell it.
+    let all_tell = statuses.values().all(|one| one.own_rows.is_some());
+    let first =
+        statuses.iter().max_by_key(|(address, one)| (one.own_rows.filter(|_| all_tell), one.rows, Reverse(*address)));
     first.map(|(address, _)| address)
 }
 
@@ -111,15 +116,16 @@ impl Inner {
         };
         let metrics = self.metrics().await;
         let is_led = self.is_led(&metrics).await;
+        // The numbers of rows only matter until a node is in a group.
+        let rows = if last.is_some() { Vec::new() } else { self.base.registry.agreed_rows() };
         GroupStatus {
             id: self.base.id,
             address: self.base.network.own.to_string(),
             lineage,
             last,
             voters: metrics.membership_config.voter_ids().collect(),
-            // The number of rows only matters for the choice of the member that creates the first Raft group. A node
-            // with log entries is in a group already, so it doesn't have to count its rows.
-            rows: if last.is_some() { 0 } else { self.base.registry.agreed_rows().len() as u64 },
+            rows: rows.len() as u64,
+            own_rows: Some(self.count_own(&rows)),
             members: self.listed(),
             omits_itself: !self.members.lists_itself(),
             has_empty_list: self.members.has_empty_list(),
@@ -160,14 +166,12 @@ impl Inner {
         let mut all = others.clone();
         all.insert(self.base.network.own.to_string(), own.clone());
         all.retain(|address, _| listed.contains(address));
-        if founder(&listed, &all).is_none_or(|founder| **founder != *self.base.network.own) {
+        let Some(founder) = founder(&listed, &all) else { return false };
+        if !self.may_found(founder, &all).await || **founder != *self.base.network.own {
             return false;
         }
         let rows: Vec<(&String, u64)> = all.iter().map(|(address, one)| (address, one.rows)).collect();
-        tracing::info!(
-            ?rows,
-            "founding the Raft group {GROUP} with the data of this node; the persistent data of the other members are replaced"
-        );
+        tracing::info!(?rows, "founding the Raft group {GROUP} with the data of this node");
         match Lineage::default().successor() {
             Ok(lineage) => self.restart_log(&own, lineage, Some(&all)).await,
             Err(error) => tracing::error!(%error, "can't found the Raft group"),
@@ -175,7 +179,8 @@ impl Inner {
         true
     }
 
-    /// Joins the group `lineage`, unless this node has data and that group doesn't list it. Returns whether it has joined.
+    /// Joins the group `lineage`, unless this node has data and that group doesn't list it, or lacks them. Returns whether
+    /// it has joined.
     async fn follow_successor(
         &self,
         own: &GroupStatus,
@@ -200,7 +205,10 @@ impl Inner {
                 "an operator has let another member go on alone while this node was away; this node joins the new group \
                  and gives up changes that only the old group has"
             );
+        } else if !self.may_join(own, &lineage, others).await {
+            return false;
         }
+        self.has_joined_late.store(!others.values().any(|other| other.voters.contains(&own.id)), Ordering::Relaxed);
         self.restart_log(own, lineage, None).await;
         true
     }

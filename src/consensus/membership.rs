@@ -128,7 +128,7 @@ impl Upkeep {
             inner.learn_from(&round.others).await;
         }
         let is_lost = inner.has_no_leader_for_long() && !self.consensus.is_dismissed();
-        if is_lost && !self.has_told_why {
+        if !inner.note_missing_step(&round.others, is_lost).await && is_lost && !self.has_told_why {
             inner.log_missing_members(&round.others).await;
         }
         self.has_told_why = is_lost;

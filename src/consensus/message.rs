@@ -57,6 +57,8 @@ pub(super) enum Request {
     GroupStatus,
     /// Asks a member for the outcomes of the log entry with this index.
     Outcomes(u64),
+    /// Asks a node for the fingerprints of its persistent data, see `consent`.
+    Fingerprints,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -85,6 +87,7 @@ pub(super) enum Response {
     Closed,
     /// Contains `None` if the receiver hasn't applied the entry yet, or no longer remembers it.
     Outcomes(Option<EntryOutcomes>),
+    Fingerprints(BTreeSet<u64>),
 }
 
 /// Information that a node gives other nodes about itself and its Raft group.
@@ -103,6 +106,8 @@ pub(super) struct GroupStatus {
     /// yet, the first one starts with the data of the node that has the greatest number. A node that is in a group
     /// sends 0.
     pub(super) rows: u64,
+    /// How many of these rows the node must not give up. They count first. Release 0.8.0 doesn't say.
+    pub(super) own_rows: Option<u64>,
     /// Sorted addresses of all nacre nodes that the sender of this status has in its list of cluster members, and its own.
     pub(super) members: Vec<String>,
     /// Whether its list doesn't really name it.
@@ -125,6 +130,10 @@ pub(super) struct GroupStatus {
 }
 
 impl GroupStatus {
+    pub(super) fn has_own_rows(&self) -> bool {
+        self.own_rows > Some(0)
+    }
+
     /// Returns the addresses that the node's list asks for, unless that is empty.
     pub(super) fn ballot(&self) -> Option<BTreeSet<String>> {
         let is_named = |member: &&String| !self.omits_itself || self.address != **member;
@@ -196,7 +205,12 @@ impl Request {
         match self {
             Self::Append(request) => commands_in(&request.entries).all(|command| command.command().is_ok()),
             Self::Snapshot(chunk) => chunk.offset > 0 || chunk.data.first().is_none_or(|level| *level <= format::KNOWN),
-            Self::Vote(_) | Self::Propose(_) | Self::ReadIndex | Self::GroupStatus | Self::Outcomes(_) => true,
+            Self::Vote(_)
+            | Self::Propose(_)
+            | Self::ReadIndex
+            | Self::GroupStatus
+            | Self::Outcomes(_)
+            | Self::Fingerprints => true,
         }
     }
 }

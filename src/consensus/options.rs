@@ -24,6 +24,10 @@ pub(crate) struct Options {
     /// Whether the store was damaged when the node started. Rows that this node had already applied may then be
     /// missing, so they are restored from the latest snapshot.
     pub rows_may_be_missing: bool,
+    /// The identity of the cluster from which the node has its stored data, if that is known.
+    pub cluster: Option<u64>,
+    /// Whether the data are from a backup, or were moved aside for one.
+    pub is_restored: bool,
     /// Interval in ms at which the leader sends heartbeats.
     pub heartbeat_ms: u64,
     /// Shortest and longest time in ms without a leader after which a node starts an election. The actual time is
@@ -52,6 +56,8 @@ impl Options {
             dir: dir.into(),
             durability: Durability::Synced,
             rows_may_be_missing: false,
+            cluster: None,
+            is_restored: false,
             heartbeat_ms: 200,
             election_ms: (500, 1_000),
             snapshot_timeout_ms: 30_000,

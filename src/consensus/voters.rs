@@ -7,6 +7,7 @@ use std::time::Duration;
 use openraft::{BasicNode, ChangeMembers};
 use tokio::time::Instant;
 
+use super::consent::EMPTY;
 use super::membership::REMOVAL_WAIT;
 use super::message::GroupStatus;
 use super::plan::{Findings, Plan};
@@ -117,8 +118,7 @@ impl Inner {
             tracing::error!(
                 members = ?rejected,
                 "these nodes can't join the Raft group {GROUP}, because they belong to another group or their data folder is a \
-                 copy. To let such a node join, stop it and delete its folder {}; its persistent data are then replaced",
-                super::FOLDER
+                 copy. To let such a node join, stop it and run {EMPTY} there, which moves its data aside"
             );
         }
         if is_news && !outdated.is_empty() {

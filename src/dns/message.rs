@@ -1,8 +1,8 @@
 //! Turns the bytes of a query into those of its answer.
 //!
-//! A name below the suffix never gets NXDOMAIN. Resolvers that minimize their questions would conclude that nothing
-//! exists below it, and a service may get its first instance at any time. A node that isn't ready stays silent, because
-//! nginx fails its requests at once on SERVFAIL, but asks again after silence.
+//! Only silence makes both nginx and HAProxy keep their lists: SERVFAIL, REFUSED and NXDOMAIN all empty HAProxy's. So a
+//! node that isn't ready stays silent, and so does one that can't know the SRV records of a service. For other types that
+//! one answers SERVFAIL, because silence would stall the search list of glibc.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,6 +24,8 @@ use crate::wire::dns::Zone;
 pub(super) const MAX_DATAGRAM_BYTES: u16 = 1_232;
 /// The size of an OPT record without options.
 const EDNS_BYTES: usize = 11;
+/// With this prefix, SRV records have the weights that HAProxy needs.
+const HAPROXY_PREFIX: &str = "_haproxy._tcp.";
 
 /// The protocol that has brought a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,15 +90,18 @@ impl Responder {
         let Some(question) = query.queries.first().filter(|question| is_supported(question)) else {
             return refuse(ResponseCode::Refused, Outcome::Refused);
         };
-        let found = dns::look_up(&self.app, &admitted, &text_of(question.name()));
+        let (name, kind) = (text_of(question.name()), question.query_type());
+        let found = dns::look_up(&self.app, &admitted, &name, kind == RecordType::SRV);
         let mut sections = match &found {
             Found::Outside => return refuse(ResponseCode::Refused, Outcome::Refused),
             Found::Ambiguous => return refuse(ResponseCode::ServFail, Outcome::Ambiguous),
-            Found::Zone if question.query_type() == RecordType::SOA => {
+            Found::Unknown if kind == RecordType::SRV => return Outcome::Unknown,
+            Found::Unknown => return refuse(ResponseCode::ServFail, Outcome::Unknown),
+            Found::Zone if kind == RecordType::SOA => {
                 Sections { answers: self.soa.iter().collect(), ..Sections::default() }
             }
-            Found::Zone | Found::Nothing => Sections::default(),
-            Found::Records(records) => choose(records, question.query_type(), room(query, question, carrier)),
+            Found::Zone | Found::Missing | Found::Nothing => Sections::default(),
+            Found::Records(records) => choose(records, &name, kind, room(query, question, carrier)),
         };
         // The flag asks for a retry over TCP, so over TCP it could only make a client discard the records that fit.
         sections.is_truncated &= carrier == Carrier::Udp;
@@ -104,7 +109,8 @@ impl Responder {
         if is_empty {
             sections.authority = self.soa.as_ref();
         }
-        encode(query, ResponseCode::NoError, sections, out);
+        let code = if matches!(found, Found::Missing) { ResponseCode::NXDomain } else { ResponseCode::NoError };
+        encode(query, code, sections, out);
         if is_empty { Outcome::Empty } else { Outcome::Answered }
     }
 }
@@ -156,8 +162,9 @@ fn room(query: &Message, question: &Query, carrier: Carrier) -> usize {
 
 /// Chooses the records that fit into `room` bytes, and only then shuffles them. HAProxy takes a truncated answer for the
 /// whole list, so other records each time would make it add and remove servers all the time.
-fn choose(records: &Records, kind: RecordType, mut room: usize) -> Sections<'_> {
+fn choose<'r>(records: &'r Records, name: &str, kind: RecordType, mut room: usize) -> Sections<'r> {
     let (all, additional): (&[Record], &[Record]) = match kind {
+        RecordType::SRV if name.starts_with(HAPROXY_PREFIX) => (records.for_haproxy(), &records.additional),
         RecordType::SRV => (&records.srv, &records.additional),
         RecordType::AAAA => (&records.aaaa, &[]),
         // RFC 8482 lets a server answer ANY with one type.
@@ -186,7 +193,7 @@ fn fitting<'r>(records: &'r [Record], room: &mut usize) -> &'r [Record] {
 fn encode(query: &Message, code: ResponseCode, sections: Sections<'_>, out: &mut Vec<u8>) {
     let mut metadata = Metadata::response_from_request(&query.metadata);
     metadata.response_code = code;
-    metadata.authoritative = code == ResponseCode::NoError;
+    metadata.authoritative = matches!(code, ResponseCode::NoError | ResponseCode::NXDomain);
     metadata.truncation = sections.is_truncated;
     let edns = query.edns.as_ref().map(|asked| {
         let mut edns = Edns::new();

@@ -76,9 +76,12 @@ impl Grpc {
         in_time(self.instances.register(&call.admitted, call.link(), (service, requests), memory).await?)
     }
 
-    /// Notes a registration that was not admitted. One with an expired token may also be an unchecked heartbeat, because
+    /// Notes a request that was not admitted. A registration with an expired token may be an unchecked heartbeat, because
     /// a client that has connected again repeats its registrations every few seconds until they succeed.
     pub(super) async fn note_denial(&self, client: &Client, payload: &Payload, head: &Head, denial: &Denial) {
+        if let Some(token) = denial.rejection().and(payload.header("accessToken")) {
+            crate::api::empty::note_refused(&self.app, token);
+        }
         let is_registration = matches!(&*head.request.action, "registerInstance" | "batchRegisterInstance");
         let (Some(reason), Ok(bytes), true) = (denial.rejection(), head.decoded_bytes(""), is_registration) else {
             return;

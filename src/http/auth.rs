@@ -146,6 +146,12 @@ fn logged(call: &Call<'_>, refusal: Reply) -> Reply {
 }
 
 fn refusal(call: &Call<'_>, denial: Denial) -> Reply {
+    if denial.rejection().is_some()
+        && call.is_from_sdk()
+        && let Some(token) = token_of(call)
+    {
+        api::empty::note_refused(call.app, &token);
+    }
     // A page offers the login form, so its visitor is not refused yet.
     let is_page = call.route.refusal_page.is_some();
     let denial = if is_page { denial } else { callers::explain(call.app, call.from, area_of(call), denial) };

@@ -9,8 +9,8 @@ use jiff::tz::TimeZone;
 use super::call::{Call, Step};
 use super::params::Params;
 use super::reply::Reply;
-use crate::api::incidents;
 use crate::api::journal::{self, Filter, MAX_PAGE};
+use crate::api::{empty, incidents};
 use crate::error::{Error, Result};
 use crate::model::GROUP_SEPARATOR;
 use crate::model::journal::Kind;
@@ -101,6 +101,12 @@ pub(super) fn instances(call: &Call<'_>) -> Result<Step> {
 pub(super) fn dismiss(call: &Call<'_>) -> Result<Step> {
     incidents::dismiss(call.app, &call.author()?, &call.service()?.key())?;
     Ok(Step::Answer(Reply::ok()))
+}
+
+/// Handles `DELETE /v1/status/empty`.
+pub(super) fn dismiss_empty(call: &Call<'_>) -> Result<Step> {
+    let (app, admitted) = (call.app.clone(), call.author()?);
+    Ok(Step::Wait(Box::pin(async move { empty::dismiss(&app, &admitted).await.map(|()| Step::Answer(Reply::ok())) })))
 }
 
 /// An answer with a sentence about what it lacks.

@@ -1,11 +1,16 @@
 //! Says what a service is called in DNS, and holds the records of its instances.
 
+use std::sync::OnceLock;
+
 use super::ServiceKey;
 
 /// The label before the suffix in the name of an address, as in `0a000005.addr.nacos`.
 pub(crate) const ADDRESS_LABEL: &str = "addr";
 /// The label before the suffix in a name with a namespace, as in `orders.SHOP.dev.ns.nacos`.
 pub(crate) const NAMESPACE_LABEL: &str = "ns";
+
+/// The longest name in DNS has this many characters.
+pub(crate) const MAX_NAME_CHARS: usize = 253;
 
 /// One resource record, encoded as it stands in a message.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,6 +24,14 @@ pub(crate) struct Records {
     pub(crate) srv: Vec<Record>,
     /// The addresses of the targets in `srv`.
     pub(crate) additional: Vec<Record>,
+    /// The records of `srv` with the weights for HAProxy, once it has asked.
+    pub(crate) srv_for_haproxy: OnceLock<Vec<Record>>,
+}
+
+impl Records {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.a.is_empty() && self.aaaa.is_empty() && self.srv.is_empty()
+    }
 }
 
 impl ServiceKey {

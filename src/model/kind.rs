@@ -6,6 +6,7 @@
 use serde::Serialize;
 
 use super::Row;
+use super::account::{ADMIN_ROLE, ADMIN_USER};
 use super::configuration::RecordKey;
 use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, GRANTEES, Level, MAINTENANCES, VALUES, VARIANTS};
 use super::settings::SettingKey;
@@ -50,6 +51,17 @@ row_kinds! {
     Maintenances,
     Values,
     Grantees,
+}
+
+impl Row {
+    /// Whether this is the user or the role that a first start with logins creates.
+    pub(crate) fn is_of_first_admin(&self) -> bool {
+        match self {
+            Row::Setting(SettingKey::User(user), _) => **user == *ADMIN_USER,
+            Row::Setting(SettingKey::Role { role, user }, _) => (&**role, &**user) == (ADMIN_ROLE, ADMIN_USER),
+            _ => false,
+        }
+    }
 }
 
 impl RowKind {
@@ -110,6 +122,15 @@ impl RowKind {
             RowKind::Grantees => ["hash of an LDAP password", "hashes of LDAP passwords"],
         };
         if count == 1 { one } else { many }
+    }
+
+    pub(crate) fn is_of_accounts(self) -> bool {
+        matches!(self, Self::Users | Self::Roles | Self::Permissions | Self::Grantees)
+    }
+
+    /// Whether rows of this kind are worth a backup. The others change when clients merely read, or at an election.
+    pub(crate) fn is_data(self) -> bool {
+        !matches!(self, Self::RaftPosition | Self::Subscriptions)
     }
 
     /// Whether Raft replicates rows of this kind, so that they are part of its snapshots.

@@ -187,6 +187,11 @@ impl Server {
         Self::new(limits, connections.into(), None)
     }
 
+    /// Creates the server for a further port, which shares the trusted proxies and the memory.
+    pub(crate) fn beside(&self, limits: Limits) -> Self {
+        Self::new(limits, Connections::beside(&self.shared.connections).into(), None)
+    }
+
     /// Creates a server that shares nothing with another one.
     #[cfg(test)]
     pub(crate) fn alone(limits: Limits) -> Self {

@@ -25,6 +25,7 @@ use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;
+use crate::store::origin::Origin;
 
 /// Limits for sending one Raft message to another member. The sender often gives up earlier, because Raft has shorter
 /// limits of its own.
@@ -55,6 +56,8 @@ pub(super) async fn start(
     let mut options = options(config.raft, config.data_dir.join(FOLDER));
     options.durability = config.store.durability;
     options.rows_may_be_missing = restored.damage.is_some();
+    options.cluster = Origin::read(&config.data_dir).and_then(|origin| origin.cluster);
+    options.is_restored = restored.restoration.is_some();
     let target = [&config.context_path, "/v1/core/raft"].concat();
     let transport = Arc::new(PeerTransport { peers: cluster.map(|cluster| cluster.peers().clone()), target });
     let SharedState { registry, members, commit, .. } = shared.clone();

@@ -19,6 +19,9 @@ use crate::net::server::{Limits, Server};
 use crate::settings::Config;
 use crate::settings::dns::PORT_KEY;
 
+/// The system keeps about this many bytes of unread answers for a connection. The next one counts against the budget.
+const QUEUE_BYTES: usize = 64 << 10;
+
 /// The sockets for UDP and TCP, which have the same port. Datagrams wait in the queue of the system until the node serves.
 pub(super) struct DnsSockets {
     udp: Socket,
@@ -32,6 +35,8 @@ impl DnsSockets {
             listener::bind_with_udp(config.dns.bind.or(config.bind), config.dns.port).map_err(|error| {
                 Error::Setup(format!("{error}; {PORT_KEY} sets another port for DNS, and mDNS often has 5353"))
             })?;
+        // Without this bound, the system only takes more memory.
+        let _ = tcp.set_send_buffer_size(QUEUE_BYTES);
         Ok(Self { udp, tcp, max_connections })
     }
 }
@@ -43,7 +48,7 @@ pub(super) struct DnsServer {
 }
 
 impl DnsServer {
-    /// Starts to answer. The connections trust the proxies of `main`. The thread drops `alive` when it ends.
+    /// Starts to answer. The connections share the proxies and the memory of `main`. The thread drops `alive` when it ends.
     pub(super) fn start(
         sockets: DnsSockets,
         app: &Arc<App>,
@@ -61,7 +66,7 @@ impl DnsServer {
         };
         let address = listener.local_addr().map_err(failed)?.to_string();
         tracing::info!(address, "DNS answers for the names below {}", app.dns.settings.read().suffix);
-        let server = main.with_same_proxies(Limits { max_connections, ..Limits::default() });
+        let server = main.beside(Limits { max_connections, ..Limits::default() });
         let serving = dns::serve(app.clone(), datagrams, listener, server);
         let (stop, stopped) = oneshot::channel();
         let run = move || {

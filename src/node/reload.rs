@@ -125,6 +125,7 @@ impl Reload {
             access::check_decision(&config)?;
             access::Lacks::of_config(&config).check(&access::hosts_of_peers(&app.members))?;
             access::check_password(&config, app.registry.settings())?;
+            crate::api::dns::check_reload(&app, &config)?;
             let auth = accounts::options(&config)?;
             let servers = accounts::servers(&config)?;
             Ok((config, auth, servers))

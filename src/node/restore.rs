@@ -12,10 +12,13 @@ use crate::error::{Error, Result};
 use crate::journal::{self, Journal};
 use crate::model::Durability;
 use crate::model::restart::{Restart, RestoredCounts};
+use crate::os::clock::wall_now_ms;
 use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
 use crate::settings::{Config, JournalSettings};
+use crate::store::origin::Origin;
+use crate::store::tools::has_raft_log;
 use crate::store::{Options, RestoreReport};
 
 /// Gives a process that is ending time to release the data folder. Then fails if the Raft log has a later format level.
@@ -91,6 +94,15 @@ pub(super) fn finish(
         subscriptions: subscribed as u64,
     };
     Restart::new(report.clone(), restored, started_ms)
+}
+
+/// Notes where the data come from, before anything else can end a start on a new store.
+pub(super) fn note_origin(config: &Config, report: &RestoreReport) {
+    let Some(dir) = data_dir(config) else { return };
+    let is_alone = config.standalone && !has_raft_log(&dir);
+    if let Err(error) = Origin::begin(&dir, report.created.then(wall_now_ms), is_alone) {
+        tracing::warn!(%error, "the data folder can't note where its data come from");
+    }
 }
 
 /// Returns the data folder, unless the node stores nothing.

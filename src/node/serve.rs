@@ -18,7 +18,7 @@ use super::{Controls, Parts, accounts, backups, consensus, downtime, late_list, 
 use crate::alarms;
 use crate::api::accounts::{directory, lapse};
 use crate::api::admit::callers;
-use crate::api::{App, SwitchLookup, age, configurations, fitness, former, incidents, room};
+use crate::api::{App, SwitchLookup, age, configurations, empty, fitness, former, incidents, room};
 use crate::error::{Error, Result};
 use crate::http::actuator::MetricsServer;
 use crate::http::router::Router;
@@ -169,6 +169,7 @@ fn or_end(
 /// Starts the tasks that need nothing but `app`, and tells the other parts that the node serves.
 fn start_tasks(config: &Config, app: &Arc<App>) -> Result<()> {
     fitness::start(app);
+    empty::start(app);
     age::start(app)?;
     tokio::spawn(erased(configurations::prune::run(app.clone(), restore::data_dir(config))));
     tokio::spawn(erased(downtime::judge(app.clone(), config.restore.max_downtime_ms)));

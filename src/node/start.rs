@@ -147,6 +147,7 @@ impl Parts {
         let started =
             commit::start_with_followers(registry.clone(), clock.clone(), options, ephemeral, followers, &progress)?;
         drop(progress);
+        restore::note_origin(config, &started.restored);
         let journal = restore::start_journal(config, &registry, &started, feed, contents);
         self.committer = Some((started.commit.clone(), started.thread));
         let journal = self.journal.insert(journal?).clone();

@@ -35,6 +35,11 @@ impl Mount {
         Some(Self { device: Identity::at(path)?.device, id: mount_id(path), root: path.to_owned() })
     }
 
+    /// Returns the mount point.
+    pub(crate) fn root(&self) -> &Path {
+        &self.root
+    }
+
     pub(crate) fn has_same_device(&self, other: &Self) -> bool {
         self.device == other.device
     }

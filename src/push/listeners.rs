@@ -384,6 +384,12 @@ impl Listener {
         self.shared.has(key, is_wanted)
     }
 
+    /// Returns the MD5 that the client has under a key.
+    pub(crate) fn md5(&self, key: &Key) -> Option<String> {
+        let state = self.shared.state.lock();
+        Watch::spellings(key).iter().find_map(|watch| state.md5s.get(watch)).map(|md5| md5.to_string())
+    }
+
     /// Takes the next key that has changed.
     pub(crate) fn poll_due(&self, cx: &Context<'_>) -> Poll<Watch> {
         let mut state = self.shared.state.lock();

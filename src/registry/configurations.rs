@@ -55,7 +55,7 @@ struct Tables {
     doubt_us: Option<u64>,
     change_sets: BTreeMap<u64, Arc<ChangeSet>>,
     is_used: bool,
-    traces: removed::Traces,
+    traces: super::traces::Traces,
     values: values::Values,
     /// The keys whose current text or variant has references. Each gets the names in them when a guard first needs these.
     referring: BTreeMap<Key, OnceLock<versions::Names>>,
@@ -395,9 +395,7 @@ impl Tables {
         });
         let [old, new] = [&old, &new].map(|one| one.as_ref().map(|one| &one.content));
         self.count(&key, Pointer::Readable, old, new);
-        if new.is_none() && old.is_some_and(|ended| !ended.has_history()) {
-            self.traces.note(&key);
-        }
+        old.iter().for_each(|old| self.trace_variant(&key, old.text));
         let count = if name == BETA { &mut self.betas } else { &mut self.variants };
         *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
         (old != new).then_some(key)
@@ -435,9 +433,9 @@ impl Tables {
             }
             old
         });
-        if old.as_ref().is_some_and(|(_, gone)| gone.operation == Operation::Remove) && !self.entries.contains_key(&key)
-        {
-            self.traces.note(&key);
+        let is_deletion = |gone: &Revision| gone.operation == Operation::Remove && gone.content.variant().is_none();
+        if old.as_ref().is_some_and(|(_, gone)| is_deletion(gone)) {
+            self.traces.note(key.id());
         }
         let old = old.as_ref().map(|(_, revision)| &revision.content);
         self.count(&key, Pointer::History, old, new.as_ref().map(|revision| &revision.content));

@@ -7,14 +7,14 @@
 //! DNS ignores letter case, so it needs a third index. The first query builds it, and without DNS it takes no memory.
 
 use std::collections::BTreeMap;
-use std::hash::BuildHasher;
 use std::ops::{Bound, Range};
 use std::sync::{Arc, OnceLock};
 
-use hashbrown::{HashMap, HashTable};
+use hashbrown::HashMap;
 use parking_lot::RwLock;
 
 use super::census::{Census, Counts};
+use super::dotted::Dotted;
 use super::lowered::Lowered;
 use super::{Service, fitting_capacity};
 use crate::model::pattern::Part;
@@ -37,40 +37,16 @@ struct Services {
     groups: HashMap<String, usize, foldhash::fast::RandomState>,
 }
 
-/// Finds services by their [dotted names](ServiceKey::dotted).
-#[derive(Default)]
-struct Dotted {
-    services: HashTable<Arc<Service>>,
-    hasher: foldhash::fast::RandomState,
-}
-
-impl Dotted {
-    fn of<'s>(services: impl ExactSizeIterator<Item = &'s Arc<Service>>) -> Self {
-        let mut index = Self { services: HashTable::with_capacity(services.len()), ..Self::default() };
-        services.for_each(|service| index.add(service));
-        index
-    }
-
-    fn add(&mut self, service: &Arc<Service>) {
-        let hash = |service: &Arc<Service>| self.hasher.hash_one(service.key().dotted());
-        self.services.insert_unique(hash(service), service.clone(), hash);
-    }
-
-    fn remove(&mut self, service: &Arc<Service>) {
-        let hash = |service: &Arc<Service>| self.hasher.hash_one(service.key().dotted());
-        if let Ok(entry) = self.services.find_entry(hash(service), |known| Arc::ptr_eq(known, service)) {
-            entry.remove();
-        }
-        self.services.shrink_to(fitting_capacity(self.services.len(), self.services.capacity()), hash);
-    }
-}
-
 /// Returns the beginning `group@@` of a name.
 fn group_of(name: &str) -> &str {
     group_end(name).and_then(|end| name.get(..end + GROUP_SEPARATOR.len())).unwrap_or(name)
 }
 
 impl Services {
+    fn dotted(&self) -> &Dotted {
+        self.by_dotted.get_or_init(|| Dotted::of(self.by_name.values()))
+    }
+
     /// The services whose names start with `prefix`, sorted by name. The names begin with the group (`group@@name`).
     fn starting_with(&self, prefix: &str) -> impl Iterator<Item = (&Arc<str>, &Arc<Service>)> + use<'_> {
         // The name of a service can't contain the greatest of all characters. So `end` is greater than every name that
@@ -98,10 +74,13 @@ impl Namespace {
 
     /// Finds the services with this [dotted name](ServiceKey::dotted).
     pub(crate) fn dotted(&self, dotted: &str) -> Vec<Arc<Service>> {
+        self.services.read().dotted().find(dotted)
+    }
+
+    /// Whether the dotted name of a service ends with a dot and one of these `domains`.
+    pub(crate) fn has_below(&self, domains: [&str; 2]) -> bool {
         let services = self.services.read();
-        let index = services.by_dotted.get_or_init(|| Dotted::of(services.by_name.values()));
-        let found = index.services.iter_hash(index.hasher.hash_one(dotted));
-        found.filter(|service| service.key().is_dotted(dotted)).cloned().collect()
+        domains.iter().any(|domain| services.dotted().has_below(domain))
     }
 
     /// All services, sorted by name.

@@ -75,6 +75,8 @@ pub struct Service {
     equal_version: AtomicU64,
     /// Whether the latest report from the owner of the service named clients whose heartbeats are late.
     has_late: AtomicBool,
+    /// Whether an instance has left whose client was heard in this run.
+    has_lost_heard: AtomicBool,
     /// The hash of `key`. Nodes send this number instead of the key when they compare their services.
     number: u64,
     lists: RwLock<Lists>,
@@ -152,6 +154,7 @@ impl Service {
             equal_ms: AtomicU64::new(0),
             equal_version: AtomicU64::new(0),
             has_late: AtomicBool::new(false),
+            has_lost_heard: AtomicBool::new(false),
             lists: RwLock::default(),
         }
     }
@@ -421,6 +424,11 @@ impl Service {
         // The owner of a service doesn't hear the clients that are connected to other members.
         let is_confirmed = slot.with(|known| known.healthy && known.connected_client().is_none());
         if is_confirmed { beaten_ms.max(confirmed_ms) } else { beaten_ms }
+    }
+
+    /// Whether the service has had an instance whose client was known to be alive in this run.
+    pub(crate) fn has_been_heard(&self) -> bool {
+        self.any(|slot| self.heard_ms(slot) > 0) || self.has_lost_heard.load(Ordering::Relaxed)
     }
 
     /// Returns what this node knows about a registered instance and can send to its peers.

@@ -6,6 +6,7 @@ use ipnet::IpNet;
 
 use super::keys::{key, live, settings};
 use super::value;
+use crate::model::DEFAULT_NAMESPACE;
 use crate::model::address::{is_host_name, is_label};
 
 pub(crate) const ENABLED_KEY: &str = "nacos.naming.dns.enabled";
@@ -27,6 +28,8 @@ settings! {
         /// The domain below which the services are, in lower case and without a dot at either end.
         pub(crate) suffix: String = key("nacos.naming.dns.domain-suffix", "nacos"), suffix;
         pub(crate) default_group: String = key("nacos.naming.dns.default-group", "DEFAULT_GROUP"), group;
+        /// The id of the namespace whose names need none, if it is set.
+        pub(crate) namespace: Option<String> = key("nacos.naming.dns.namespace", ""), value::optional(namespace);
         pub(crate) ttl_s: u32 = key("nacos.naming.dns.ttl", "5"), value::whole(0, 86_400);
         /// The ids of the served namespaces. If this is empty, authentication decides.
         pub(crate) namespaces: Vec<String> = live(NAMESPACES_KEY, ""), namespaces;
@@ -49,6 +52,24 @@ fn suffix(text: &str) -> Result<String, String> {
 fn group(text: &str) -> Result<String, String> {
     let is_group = !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || "\"'*/@".contains(c));
     if is_group { Ok(text.to_owned()) } else { Err("the name of a group, such as DEFAULT_GROUP".to_owned()) }
+}
+
+impl DnsSettings {
+    /// Returns the id of the namespace of a name that has none.
+    pub(crate) fn default_namespace(&self) -> &str {
+        self.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE)
+    }
+
+    /// Returns the ids of the served namespaces, on a node whose clients need a login or don't.
+    pub(crate) fn served(&self, has_logins: bool) -> impl Iterator<Item = &str> {
+        let has_default = self.namespaces.is_empty() && (self.namespace.is_some() || !has_logins);
+        self.namespaces.iter().map(String::as_str).chain(has_default.then(|| self.default_namespace()))
+    }
+}
+
+fn namespace(text: &str) -> Result<String, String> {
+    let allowed = || "the id of a namespace, of at most 63 letters, digits, - and _".to_owned();
+    is_label(text).then(|| text.to_owned()).ok_or_else(allowed)
 }
 
 fn namespaces(text: &str) -> Result<Vec<String>, String> {

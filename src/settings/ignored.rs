@@ -68,12 +68,7 @@ pub(super) struct Expectation {
     pub(super) advice: &'static str,
 }
 
-pub(super) const EXPECTATIONS: [Expectation; 19] = [
-    Expectation {
-        names: "nacos.naming.dns.namespace",
-        harmless: &["public"],
-        advice: "a DNS name without a namespace is in public; see nacre.dns.namespaces",
-    },
+pub(super) const EXPECTATIONS: [Expectation; 18] = [
     Expectation {
         names: "nacos.naming.dns.forward",
         harmless: &["false"],

@@ -10,6 +10,7 @@
 
 mod behind;
 mod compact;
+mod comparison;
 mod drains;
 mod export;
 mod file_owner;
@@ -34,6 +35,7 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use crate::telemetry::progress::HumanBytes;
 pub(crate) use compact::{compact, compact_with_scratch};
+pub(crate) use comparison::{Accounts, Comparison};
 pub use export::export;
 pub(crate) use export::export_rows;
 pub(crate) use file_owner::Owner;
@@ -44,7 +46,7 @@ pub(crate) use incoming::{check_importable, check_row, rows_of_export};
 pub(crate) use inspect::inspect;
 pub(crate) use nacos::{nacos_cluster, nacos_service};
 pub(crate) use reading::{check_stopped, has_raft_log, has_store, has_user, settings, stored_rows};
-pub(crate) use restore::{has_files_to_move, restore, settle_restore};
+pub(crate) use restore::{Source, has_files_to_move, restore, settle_restore};
 pub(crate) use summary::{Summary, summarize};
 pub use verify::verify;
 

@@ -6,6 +6,7 @@
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use hickory_proto::ProtoError;
 use hickory_proto::rr::rdata::{SOA, SRV};
@@ -18,6 +19,12 @@ use crate::model::dns::{ADDRESS_LABEL, Record, Records};
 
 /// A compressed name that stands for that of the question, which follows the 12 bytes of the header.
 const QUESTION_POINTER: [u8; 2] = [0xc0, 12];
+/// The weight of an SRV record follows its owner, type, class, TTL, length and priority.
+const WEIGHT_BYTES: Range<usize> = 14..16;
+/// The largest weight. nginx gives a failed server one unit back for each request, and its hashes need a small sum.
+const MAX_WEIGHT: u16 = 100;
+/// By this share of itself, a weight may differ from its exact proportion.
+const WEIGHT_TOLERANCE: f64 = 0.02;
 
 impl BinEncodable for Record {
     fn emit(&self, encoder: &mut BinEncoder<'_>) -> Result<(), ProtoError> {
@@ -66,12 +73,9 @@ impl Zone<'_> {
             }
         }
         let mut records = self.records_of_addresses(addresses);
-        let largest = weights.values().copied().fold(0.0, f64::max);
         let mut previous = None;
-        for ((target, port), weight) in &weights {
+        for ((target, port), weight) in weights.keys().zip(whole_weights(&Vec::from_iter(weights.values().copied()))) {
             let Some(name) = self.name_of(target) else { continue };
-            // HAProxy divides a weight by 256, so the whole range is used.
-            let weight = (weight / largest * f64::from(u16::MAX)).round().max(1.0) as u16;
             records.srv.extend(self.answer(RData::SRV(SRV::new(0, weight, *port, name.clone()))));
             if let Target::Address(ip) = *target
                 && previous.replace(ip) != Some(ip)
@@ -125,6 +129,36 @@ impl Zone<'_> {
     }
 }
 
+/// Returns the smallest whole numbers that have nearly the proportions of these `weights`, or else the closest ones.
+fn whole_weights(weights: &[f64]) -> Vec<u16> {
+    let largest = weights.iter().copied().fold(0.0, f64::max);
+    let exact = |top: u16| weights.iter().map(move |weight| weight / largest * f64::from(top));
+    let whole = |exact: f64| exact.round().max(1.0);
+    let error = |top| exact(top).map(|exact| (whole(exact) - exact).abs() / exact).fold(0.0, f64::max);
+    // Without the second test, 1 and 99 would become 1 and 98.
+    let top = (1..=MAX_WEIGHT).find(|top| error(*top) <= WEIGHT_TOLERANCE && error(*top) <= error(top + 1) + 1e-9);
+    let closest = || (1..=MAX_WEIGHT).min_by(|one, other| error(*one).total_cmp(&error(*other)));
+    exact(top.or_else(closest).unwrap_or(MAX_WEIGHT)).map(|exact| whole(exact) as u16).collect()
+}
+
+impl Records {
+    /// Returns the SRV records with 256 times their weights, because HAProxy divides by that.
+    pub(crate) fn for_haproxy(&self) -> &[Record] {
+        let multiply = |Record(bytes): &Record| {
+            let mut bytes = bytes.clone();
+            // The high byte is 0.
+            bytes.get_mut(WEIGHT_BYTES).unwrap_or_default().reverse();
+            Record(bytes)
+        };
+        self.srv_for_haproxy.get_or_init(|| self.srv.iter().map(multiply).collect())
+    }
+}
+
+/// Whether the SRV record of an instance has this `host` as its target, which the node itself can't resolve.
+pub(crate) fn is_foreign_target(host: &str) -> bool {
+    matches!(Target::of(host), Some(Target::Name(_)))
+}
+
 /// Unlike hickory's parsers, this allows `_` anywhere in a label, as the names of containers have it.
 fn name(text: &str) -> Option<Name> {
     Name::from_labels(text.split('.').map(str::as_bytes)).ok()
@@ -136,5 +170,28 @@ pub(crate) fn address_in(label: &str) -> Option<IpAddr> {
         8 => u32::from_str_radix(label, 16).ok().map(|bits| Ipv4Addr::from_bits(bits).into()),
         32 => u128::from_str_radix(label, 16).ok().map(|bits| Ipv6Addr::from_bits(bits).into()),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn weights_are_the_smallest_numbers_with_nearly_their_proportions() {
+        let cases: [(&[f64], &[u16]); 9] = [
+            (&[], &[]),
+            (&[50.0, 50.0, 50.0], &[1, 1, 1]),
+            (&[1.0, 9.0], &[1, 9]),
+            (&[0.1, 0.15], &[2, 3]),
+            (&[33.0, 67.0], &[1, 2]),
+            (&[100.0, 101.0], &[1, 1]),
+            (&[5.0, 95.0], &[1, 19]),
+            (&[1.0, 99.0], &[1, 99]),
+            (&[0.01, 5_000.0, 10_000.0], &[1, 50, 100]),
+        ];
+        for (weights, expected) in cases {
+            assert_eq!(whole_weights(weights), expected, "{weights:?}");
+        }
     }
 }

@@ -56,6 +56,9 @@ pub(crate) struct Member {
     /// Whether this is the member that answers.
     #[serde(rename = "self")]
     pub(crate) is_self: bool,
+    /// Why the member is not ready, if it has said so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
 }
 
 /// The numbers of the things that the caller may read.

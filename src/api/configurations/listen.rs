@@ -112,7 +112,7 @@ fn outdated<'h>(
         None if md5.is_empty() || table.doubts(&watch.key) => false,
         // A member that is behind can't tell an unknown key from one that it hasn't received yet. It counts the key as
         // outdated, so that the client is sent to another member.
-        None if table.knows(&watch.key) || standing != Standing::Current => true,
+        None if table.accounts_for(&watch.key, md5) || standing != Standing::Current => true,
         None => {
             unknown::note(app, &watch.key, md5);
             false

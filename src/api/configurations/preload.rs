@@ -15,9 +15,7 @@ use crate::api::guard::is_overtaken;
 use crate::api::{Admitted, App, values};
 use crate::error::Result;
 use crate::model::Row;
-use crate::model::account::{ADMIN_ROLE, ADMIN_USER};
 use crate::model::configuration::{Record, RecordKey};
-use crate::model::settings::SettingKey;
 use crate::wire::change_set::{Options, Origin};
 use crate::wire::source::{Choice, Source};
 
@@ -38,16 +36,10 @@ pub(crate) struct Preload {
 /// do pieces and values that an interrupted attempt has left. A new cluster may get instances before it can agree on anything.
 pub(crate) fn has_data(app: &App) -> bool {
     let is_given = |row: &Row| match row {
-        Row::Setting(SettingKey::User(user), _) => **user != *ADMIN_USER,
-        Row::Setting(SettingKey::Role { role, user }, _) => (&**role, &**user) != (ADMIN_ROLE, ADMIN_USER),
+        Row::Setting(..) => !row.is_of_first_admin(),
         Row::Configuration(_, Some(Record::Value(value))) => value.modified.user.as_deref() != Some(AUTHOR),
         Row::Configuration(key, _) => !matches!(key, RecordKey::Piece(..)),
-        Row::Setting(..)
-        | Row::Instance(..)
-        | Row::Service(..)
-        | Row::Cluster(..)
-        | Row::Subscription(..)
-        | Row::Maintenance(..) => true,
+        Row::Instance(..) | Row::Service(..) | Row::Cluster(..) | Row::Subscription(..) | Row::Maintenance(..) => true,
     };
     !app.has_group() && app.registry.instance_count() > 0 || app.registry.agreed_rows().iter().any(is_given)
 }

@@ -1,6 +1,6 @@
 //! Protects applications from a node that has lost its configurations.
 //!
-//! A key is *unknown* if this node has neither a text under it nor its deletion. If a listener has content under such a
+//! A key is *unknown* if this node has neither its current text nor its deletion. If a listener has content under such a
 //! key, the node has probably started on the wrong data directory, or has lost its volume. "Not found" would make that
 //! client empty its application's configuration, and delete its local copy. So the listener hears nothing, its reads are
 //! "unavailable", and a node alert names the key. Every other client still hears "not found", so that it can start.
@@ -11,11 +11,12 @@ use std::net::IpAddr;
 use parking_lot::Mutex;
 
 use super::shared;
-use crate::api::App;
+use crate::api::{App, empty};
 use crate::error::{Error, Result};
 use crate::model::configuration::Key;
 use crate::model::plural::first_of;
 use crate::push::listeners::{Identity, Listener};
+use crate::store::origin::Sign;
 
 /// The name of the node alert. Its text names keys of all namespaces.
 pub(crate) const ALERT: &str = "unknown-configurations";
@@ -52,13 +53,22 @@ fn is_content(md5: &str) -> bool {
     !md5.is_empty() && md5 != MD5_OF_NOTHING
 }
 
-/// Whether one of the listeners that `is_meant` chooses has content under a key.
-fn is_claimed(app: &App, key: &Key, is_meant: impl Fn(&Identity) -> bool) -> bool {
-    app.push.listeners().any(key, |identity, md5| is_meant(identity) && is_content(md5))
+/// Returns the MD5s that those listeners of a key have which `is_meant` chooses.
+fn md5s(app: &App, key: &Key, is_meant: impl Fn(&Identity) -> bool) -> Vec<String> {
+    let all = app.push.listeners().describe(key, |identity, md5| is_meant(identity).then(|| md5.to_owned()));
+    all.into_iter().flatten().collect()
+}
+
+/// Whether the node doesn't know what has become of the text with this `md5`.
+fn is_unknown(app: &App, key: &Key, md5: &str) -> bool {
+    is_content(md5) && !app.registry.configurations().accounts_for(key, md5)
 }
 
 /// Notes that a listener has the text with this `md5` under an unknown key.
 pub(super) fn note(app: &App, key: &Key, md5: &str) {
+    if is_content(md5) {
+        empty::note(app, Sign::Configuration);
+    }
     let now_ms = app.clock.now_ms();
     let mut claims = shared(app).claims.0.lock();
     if let Some(claim) = claims.get_mut(key) {
@@ -70,13 +80,13 @@ pub(super) fn note(app: &App, key: &Key, md5: &str) {
 
 /// Fails if "not found" would take content from a client, under a key that this node doesn't know.
 pub(super) fn check_read(app: &App, key: &Key, own: Own<'_>) -> Result<()> {
-    let has_content = match own {
-        Own::Connection(listener) => listener.is_some_and(|listener| listener.has(key, is_content)),
-        Own::Polls { address, agent } => is_claimed(app, key, |one| {
-            one.is_poll && one.reader.address == address.to_canonical() && *one.agent == *agent
-        }),
+    let had = match own {
+        Own::Connection(listener) => listener.and_then(|listener| listener.md5(key)).into_iter().collect(),
+        Own::Polls { address, agent } => {
+            md5s(app, key, |one| one.is_poll && one.reader.address == address.to_canonical() && *one.agent == *agent)
+        }
     };
-    if !has_content || app.registry.configurations().knows(key) {
+    if !had.iter().any(|md5| is_unknown(app, key, md5)) {
         return Ok(());
     }
     Err(Error::Unavailable(
@@ -91,7 +101,8 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
     let now_ms = app.clock.now_ms();
     let mut claims = shared(app).claims.0.lock();
     claims.retain(|key, claim| {
-        if is_claimed(app, key, |_| true) {
+        if md5s(app, key, |_| true).iter().any(|md5| is_unknown(app, key, md5)) {
+            empty::note(app, Sign::Configuration);
             claim.last_ms = now_ms;
         }
         now_ms < claim.last_ms + MEMORY_MS && !app.registry.configurations().knows(key)

@@ -53,8 +53,8 @@ impl fmt::Display for Trouble {
             Self::Outdated => return write!(f, "another member {OUTDATED}"),
             Self::Foreign => "most listed members are of another cluster than this data folder; check it, and DNS",
             Self::Separate => {
-                "most listed nodes belong to another cluster; correct the list, or to join them, back this node up, stop it and \
-                 delete protocol/raft in its data directory"
+                "most listed nodes belong to another cluster; correct the list, or to join them, stop this node and run \
+                 `nacre store restore --empty`"
             }
             Self::CutOff => "most members don't answer this one",
             Self::Unreached => "the other members can't reach this one",

@@ -2,14 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::api::values;
 use crate::backup::{Candidate, Found, search};
 use crate::cli::{terminal, time};
 use crate::error::{Error, Result, one_line};
 use crate::model::kind::RowKind;
 use crate::model::plural::some_of;
+use crate::os::clock::wall_now_ms;
 use crate::settings::Config;
-use crate::store::tools::{self, Job};
+use crate::store::tools::{self, Accounts, Comparison, Job, Source};
 use crate::telemetry::progress::Bar;
+
+/// The lines of a plan, each with its title.
+type Facts = Vec<(&'static str, Vec<String>)>;
 
 #[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
 pub(crate) struct RestoreFlags {
@@ -22,6 +27,11 @@ pub(crate) struct RestoreFlags {
     /// Only move the data aside, on each other member of a cluster that is restored
     #[arg(long, conflicts_with_all = ["source", "at"])]
     empty: bool,
+    /// Also take the users, roles and permissions of the backup
+    ///
+    /// Otherwise the present ones stay, if the data directory has those of the same node or cluster.
+    #[arg(long, conflicts_with = "empty")]
+    accounts: bool,
     /// Don't ask
     #[arg(long, short = 'y')]
     yes: bool,
@@ -70,18 +80,21 @@ fn backup_dir(config: &Config) -> Result<PathBuf> {
 pub(super) fn run(flags: &RestoreFlags, wish: Option<&Wish>, job: &Job<'_>, bar: &Bar) -> Result<String> {
     tools::check_stopped(&job.dir)?;
     let backup = wish.map(|wish| choose(job, wish, bar)).transpose()?;
-    terminal::print(&plan(&job.dir, backup.as_ref()))?;
+    let effects = backup.as_ref().map(|backup| effects(flags, job, backup)).unwrap_or_default();
+    bar.clear();
+    terminal::print(&plan(&job.dir, backup.as_ref(), effects))?;
     let question = if backup.is_some() { "Restore this backup?" } else { "Empty the data directory?" };
     if !flags.yes && !terminal::confirm(question)? {
         return Err(Error::Setup("nothing was changed".into()));
     }
     let was_member = tools::has_raft_log(&job.dir);
-    let restored = tools::restore(job, backup.as_ref().map(|backup| &*backup.file))?;
+    let source =
+        backup.as_ref().map(|Candidate { file, summary, .. }| Source { file, summary, wants_accounts: flags.accounts });
+    let restored = tools::restore(job, source)?;
     let next = match &backup {
         None => "In a cluster, start the members when one has the backup and all others are empty.",
         Some(backup) if was_member || backup.summary.position.is_some() => {
-            "In a cluster, run `nacre store restore --empty` on every other member before you start any. Otherwise \
-             their data replace these."
+            "In a cluster, run `nacre store restore --empty` on every other member before you start any."
         }
         Some(_) => "Start the node now.",
     };
@@ -122,17 +135,50 @@ fn list(found: &Found) -> String {
     found.candidates.iter().map(describe).collect()
 }
 
-fn plan(dir: &Path, backup: Option<&Candidate>) -> String {
+fn plan(dir: &Path, backup: Option<&Candidate>, effects: Facts) -> String {
     let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     let old = if tools::has_files_to_move(&dir) { "its data are moved aside" } else { "it has no data" };
     let mut text = backup.map(|backup| one_line(&backup.file.display().to_string()) + "\n").unwrap_or_default();
     let mut all = backup.map(facts).unwrap_or_default();
+    all.extend(effects);
     all.push(("Data directory", vec![format!("{}; {old}", dir.display())]));
     text += &terminal::facts(&all);
     text
 }
 
-fn facts(Candidate { date_ms, summary, .. }: &Candidate) -> Vec<(&'static str, Vec<String>)> {
+/// Says what becomes of the accounts and the secrets.
+fn effects(flags: &RestoreFlags, job: &Job<'_>, backup: &Candidate) -> Facts {
+    let found = Comparison::new(job, &backup.summary, flags.accounts);
+    let age = backup
+        .date_ms
+        .map_or_else(|| "of unknown age".to_owned(), |ms| terminal::span(wall_now_ms().saturating_sub(ms)) + " old");
+    let whose = match found.accounts {
+        Accounts::Present if found.differences.is_empty() => {
+            "the present ones stay; the backup has the same".to_owned()
+        }
+        Accounts::Present => "the present ones stay; --accounts takes those of the backup".to_owned(),
+        Accounts::Backup => format!("those of the backup, which are {age}; access that was withdrawn since is back"),
+        Accounts::BackupWithoutWithdrawn => {
+            format!(
+                "those of the backup, which are {age}, since the present ones are damaged; withdrawn access stays so"
+            )
+        }
+    };
+    let admins =
+        found.added_admins.iter().map(|user| format!("the administrator {user} is added, because these have none"));
+    let accounts = found.has_accounts.then_some(whose).into_iter().chain(found.differences).chain(admins);
+    let mut secrets = Vec::from_iter(found.older_secrets.iter().map(|key| format!("{key} goes back to an older text")));
+    // With --data-dir, these may not be the node's settings, so the line names them.
+    if let Ok(config) = Config::of_home(flags.home.clone()) {
+        let locked = backup.summary.secrets_without(&values::ids_of(&config.secret_keys.0));
+        secrets.extend(
+            locked.iter().map(|key| format!("{key} needs a key that the settings in {} lack", config.home.display())),
+        );
+    }
+    vec![("Accounts", accounts.collect()), ("Secrets", secrets)]
+}
+
+fn facts(Candidate { date_ms, summary, .. }: &Candidate) -> Facts {
     let damage = if summary.broken.is_empty() { Vec::new() } else { vec![some_of(&summary.broken)] };
     let shown = summary.kinds.iter().filter(|(kind, _)| !matches!(kind, RowKind::TextPieces | RowKind::RaftPosition));
     let contents: Vec<String> = shown.map(|(kind, rows)| format!("{rows} {}", kind.name_for(*rows))).collect();

@@ -95,9 +95,8 @@ pub(in crate::console) const NODE: Table<'_> = &[
         "集群已不再包含此节点，请将其加入各节点的列表，或停止此节点",
     ),
     (
-        "most listed nodes belong to another cluster; correct the list, or to join them, back this node up, stop it and \
-         delete protocol/raft in its data directory",
-        "列表中的多数节点属于另一个集群；请更正列表，如需加入该集群，请先备份并停止此节点，再删除数据目录中的 protocol/raft",
+        "most listed nodes belong to another cluster; correct the list, or to join them, stop this node and run {}",
+        "列表中的多数节点属于另一个集群；请更正列表，如需加入该集群，请停止此节点并运行 {}",
     ),
     ("most members don't answer this one", "多数节点没有响应此节点"),
     ("the other members can't reach this one", "其他节点无法访问此节点"),
@@ -164,6 +163,22 @@ pub(in crate::console) const NODE: Table<'_> = &[
         "{} 要求以集群运行，但节点正在单机运行；请在 {} 中列出成员，或设置 {}",
     ),
     ("the node no longer runs alone against its settings", "节点的运行方式已与设置一致"),
+    (
+        "the node began with an empty store, but {~}. Stop it, and run {} or start it on the right data directory. If nothing \
+         is missing, send {} as an administrator",
+        "节点以空存储启动，但{}。请停止节点，运行 {} 或使用正确的数据目录启动。如果没有缺失数据，请以管理员身份发送 {}",
+    ),
+    ("the backup {} has older data", "备份 {} 含有更早的数据"),
+    ("applications have older tokens", "应用持有更早的令牌"),
+    ("applications have older configurations", "应用持有更早的配置"),
+    ("the node no longer seems to have lost its data", "节点已不再疑似丢失数据"),
+    (
+        "DNS has no login, so with authentication it finds no service until {} is set",
+        "DNS 没有登录机制，开启鉴权后需设置 {} 才能查到服务",
+    ),
+    ("DNS only listens on loopback, which {} leaves out", "DNS 只监听回环地址，但 {} 不包含该地址"),
+    ("DNS is set to serve {}, but no namespace has that id", "DNS 被设置为提供 {}，但没有该 ID 的命名空间"),
+    ("the settings for DNS are in order again", "DNS 设置已恢复正常"),
     ("the node is ready again", "节点已恢复就绪"),
     ("the cluster has a leader again", "集群已重新选出主节点"),
     ("all members answer again", "所有节点均已恢复响应"),
@@ -209,6 +224,8 @@ const NAMES: Table<'_> = &[
     ("quota", "配额"),
     ("doubt", "疑似数据丢失"),
     ("unknown-configurations", "未知配置"),
+    ("empty", "空节点"),
+    ("dns", "DNS"),
     ("alone", "单机运行"),
     ("store", "存储"),
     ("journal", "事件记录"),

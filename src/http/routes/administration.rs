@@ -102,6 +102,7 @@ pub(super) fn console_and_probes() -> Vec<Route> {
         get("/v1/journal", journal::entries, LOGGED_IN),
         get("/v1/journal/instances", journal::instances, READ),
         delete("/v1/journal/outage", journal::dismiss, WRITE),
+        delete("/v1/status/empty", journal::dismiss_empty, ADMIN),
         get("/v1/backup", backup::download, READ_ACCOUNTS),
         get("/actuator", actuator::links, OPEN),
         get("/actuator/health", actuator::health, OPEN),

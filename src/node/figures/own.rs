@@ -190,7 +190,7 @@ fn grpc(app: &App, metrics: &NodeMetrics, page: &mut Page) {
 fn dns(app: &App, page: &mut Page) {
     let mut queries = page.counter(
         "nacre_dns_queries_total",
-        "DNS queries by result: answered, empty, ambiguous, refused, malformed, unready or limited.",
+        "DNS queries by result: answered, empty, ambiguous, refused, malformed, unready, limited or unknown.",
     );
     for (result, count) in app.dns.counts() {
         queries.count(&[("result", result)], count);

@@ -36,7 +36,7 @@ pub(crate) struct Filled {
 }
 
 impl Filled {
-    fn text(&self) -> Option<Text> {
+    pub(super) fn text(&self) -> Option<Text> {
         self.outcome.as_ref().ok().map(|filled| filled.0.content.text)
     }
 
@@ -115,6 +115,8 @@ impl Tables {
         } else {
             self.referring.remove(key);
         }
+        let of_variants = old.iter().filter(|filled| filled.source.content.variant().is_some());
+        of_variants.filter_map(|filled| filled.text()).for_each(|text| self.trace_variant(key, text));
         let size = |all: &[Arc<Filled>]| all.iter().map(|filled| filled.size()).sum::<usize>();
         self.filled_bytes = self.filled_bytes + size(&kept) - size(&old);
         !kept.iter().map(|filled| filled.text()).eq(old.iter().map(|filled| filled.text()))

@@ -49,7 +49,7 @@ pub(crate) struct RaftPosition {
     term: u64,
     pub(crate) index: u64,
     /// Their random numbers, each of which lasts as long as its member's Raft log.
-    members: BTreeSet<String>,
+    pub(super) members: BTreeSet<String>,
 }
 
 impl RaftPosition {

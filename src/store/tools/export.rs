@@ -53,7 +53,8 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
     let behind = behind::note(&job.dir, &reading);
     let (rows, alive_ms) = (reading.rows.len(), reading.found.checkpoint.map(|checkpoint| checkpoint.alive_ms));
     let export =
-        Export::new(reading.rows.0.into_values().collect(), alive_ms, key.clone().unwrap_or_default(), behind.clone());
+        Export::new(reading.rows.0.into_values().collect(), alive_ms, key.clone().unwrap_or_default(), behind.clone())
+            .of_store_in(Some(&job.dir));
     let on_row = |done: usize| {
         if done.is_multiple_of(PROGRESS_EVERY) {
             (job.progress)("writing rows", done as u64, Some(rows));
@@ -73,7 +74,7 @@ pub fn export(job: &Job<'_>, to: Option<&Path>, despite_damage: bool) -> Result<
 
 /// Returns the generated key for tokens, or `None` if `dir` has none. The folder of a running node may be away or hold
 /// another store, and its own key counts then.
-fn key_of(dir: &Path) -> Result<Option<String>> {
+pub(super) fn key_of(dir: &Path) -> Result<Option<String>> {
     let folder = DataDir::at(dir);
     let key = match folder.check() {
         Ok(()) => token_key::read(dir),
@@ -100,7 +101,7 @@ impl Export {
         // If the disk is failing, a backup without the key is much better than none.
         let key = key_dir.map_or(Ok(None), key_of).inspect_err(|error| tracing::warn!("{MISSING_KEY}: {error}"));
         let behind = is_member.then(|| behind::of_member(rows.iter())).flatten();
-        Self::new(rows, Some(wall_now_ms()), key.unwrap_or_default(), behind)
+        Self::new(rows, Some(wall_now_ms()), key.unwrap_or_default(), behind).of_store_in(key_dir)
     }
 }
 

@@ -4,7 +4,9 @@
 //! of rows and a checksum, so that an import notices when the file was cut off or edited.
 
 use std::borrow::{Borrow, Cow};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
@@ -15,8 +17,9 @@ use sha2::{Digest, Sha256};
 use super::kind::{Counts, count};
 use super::line::Line;
 use crate::model::kind::RowKind;
-use crate::model::{Instance, Row};
+use crate::model::{HealthChecker, Instance, Row};
 use crate::store::codec;
+use crate::store::origin::Origin;
 
 /// Lines are passed on as soon as they have this many bytes together.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -40,6 +43,9 @@ struct Header {
     /// Why the export may lack changes that a cluster has acknowledged.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<String>,
+    /// The id of the store, see [`Origin`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    origin: Option<String>,
 }
 
 /// The fields that an import reads from the first line of an export. The other fields in that line are only for people.
@@ -48,11 +54,12 @@ struct Header {
 pub(super) struct HeaderRead {
     pub(super) nacre: String,
     pub(super) format: u32,
-    time: Option<String>,
+    pub(super) time: Option<String>,
     pub(super) last_alive_ms: Option<u64>,
     pub(super) rows: u64,
     pub(super) token_key: Option<String>,
     pub(super) behind: Option<String>,
+    pub(super) origin: Option<String>,
 }
 
 impl HeaderRead {
@@ -103,13 +110,19 @@ impl Export {
             kinds,
             token_key,
             behind,
+            origin: None,
         };
         Self { header, rows }
     }
 
-    /// Returns the rows that are worth a backup. The others change when clients merely read, or at an election.
+    /// Names the store in the data folder `dir` as the one that the rows are from.
+    pub(super) fn of_store_in(mut self, dir: Option<&Path>) -> Self {
+        self.header.origin = dir.and_then(Origin::read).map(|origin| origin.id);
+        self
+    }
+
     fn data(&self) -> impl Iterator<Item = &Row> {
-        self.rows.iter().filter(|row| !matches!(RowKind::of(row), RowKind::RaftPosition | RowKind::Subscriptions))
+        self.rows.iter().filter(|row| RowKind::of(row).is_data())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -130,10 +143,19 @@ impl Export {
         self.digest_of(self.data())
     }
 
-    /// Like [`digest`](Self::digest), but ephemeral instances and the health of the others don't count.
+    /// Like [`digest`](Self::digest), but ephemeral instances don't count, nor does health that a check would find again.
     pub(crate) fn lasting_digest(&self) -> String {
+        let unchecked = self.rows.iter().filter_map(|row| match row {
+            Row::Cluster(key, Some(settings)) if settings.checker == HealthChecker::None => {
+                Some((&key.service, &key.name))
+            }
+            _ => None,
+        });
+        let unchecked: BTreeSet<_> = unchecked.collect();
         self.digest_of(self.lasting_data().map(|row| match row {
-            Row::Instance(key, Some(instance)) if !instance.healthy => {
+            Row::Instance(key, Some(instance))
+                if !instance.healthy && !unchecked.contains(&(&key.service, &key.cluster)) =>
+            {
                 let healthy = Instance { healthy: true, ..Instance::clone(instance) };
                 Cow::Owned(Row::Instance(key.clone(), Some(Arc::new(healthy))))
             }

@@ -9,7 +9,7 @@ use super::index::Index;
 use super::kind::{Counts, count};
 use super::merge::Merge;
 use super::reading::{self, PROGRESS_EVERY, check_sound, has_raft_log};
-use super::{Job, drains, nacos};
+use super::{Comparison, Job, drains, nacos};
 use crate::error::{Error, Result, one_line};
 use crate::model::Row;
 use crate::model::kind::RowKind;
@@ -18,6 +18,7 @@ use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
 use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{LOCK, TOKEN_KEY};
+use crate::store::origin::Origin;
 use crate::store::wal::{self, Wal};
 use crate::store::{codec, format1, restoration, token_key, upgrade};
 
@@ -78,6 +79,16 @@ pub fn import(job: &Job<'_>, from: Option<&Path>, merge: bool, max_downtime_ms: 
     let from_nacos = from.is_some_and(Path::is_dir);
     let from = from.map_or_else(|| PathBuf::from("standard input"), Path::to_owned);
     Ok(Imported { from, from_nacos, ..imported })
+}
+
+/// Imports the backup in `file` into the empty folder of `job`, with the accounts that a `comparison` has chosen.
+pub(super) fn import_compared(job: &Job<'_>, file: &Path, comparison: Comparison) -> Result<Imported> {
+    Target::open(job, MAX_DOWNTIME_MS)?.add(job, Some(file), |on_row| {
+        let mut on_other_row = |row, ms| if RowKind::of(&row).is_of_accounts() { Ok(()) } else { on_row(row, ms) };
+        let header = incoming::read(job, Some(file), &mut on_other_row)?;
+        comparison.rows.into_iter().try_for_each(|row| on_row(row, None))?;
+        Ok(header.map(|header| HeaderRead { token_key: comparison.token_key.or(header.token_key.clone()), ..header }))
+    })
 }
 
 /// A locked and sound store that is about to get rows.
@@ -162,6 +173,7 @@ impl Target {
         let behind = header.as_ref().and_then(|header| header.behind.as_deref()).map(one_line);
         let action = if stored.count() > 0 { RestoreAction::Merged } else { RestoreAction::Restored };
         let restoration = header.as_ref().map(|header| describe(action, from, header));
+        let origin = origin_after(&job.dir, stored.count() > 0, header.as_ref());
         let (alive_ms, key) = header.map_or((None, None), |header| (header.last_alive_ms, header.token_key));
         let alive_ms = self.alive_ms.or(alive_ms).unwrap_or_else(wall_now_ms);
         let mut other_key = None;
@@ -176,9 +188,15 @@ impl Target {
         (job.progress)("reading the rows back", 0, None);
         self.log.adopt(draft, rows, alive_ms, prepare).map_err(failed)?;
         let noted = restoration.map(|restoration| restoration::write(&job.dir, &restoration, Some(alive_ms)));
-        let unnoted = noted.and_then(|noted| noted.err()).map(|error| error.to_string());
+        let unnoted = origin.write(&job.dir).and(noted.transpose()).err().map(|error| error.to_string());
         Ok(Imported { from: PathBuf::new(), kinds, rows, from_nacos: false, other_key, changes, behind, unnoted })
     }
+}
+
+/// Returns the origin of the data in `dir` after an import. They no longer count as empty.
+fn origin_after(dir: &Path, is_merge: bool, header: Option<&HeaderRead>) -> Origin {
+    let before = Origin::read(dir).filter(|_| is_merge).map(|before| Origin { empty_since_ms: None, ..before });
+    before.unwrap_or_else(|| Origin::with_data(header.and_then(|header| header.origin.clone())))
 }
 
 /// Leaves out the folder of the file, because every user may read the status of a node.

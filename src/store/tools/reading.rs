@@ -12,6 +12,7 @@ use crate::model::{Row, RowKey};
 use crate::store::datadir::lock::Lock;
 use crate::store::datadir::{DataDir, layout};
 use crate::store::wal::{self, WalReport};
+use crate::store::withdrawals::Withdrawals;
 use crate::store::{codec, format1, name_risk, upgrade};
 
 /// Whether a node has run with this data folder.
@@ -40,7 +41,7 @@ pub(super) const TRIES: u32 = 5;
 pub(super) const PROGRESS_EVERY: usize = 1_000;
 
 /// The valid rows of a store by key. A later row replaces an earlier one with the same key.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Rows(pub(super) BTreeMap<RowKey, Row>);
 
 impl Rows {
@@ -50,6 +51,11 @@ impl Rows {
         } else {
             self.0.insert(row.key(), row);
         }
+    }
+
+    pub(super) fn setting(&self, key: &SettingKey) -> Option<Arc<Setting>> {
+        let Row::Setting(_, setting) = self.0.get(&RowKey::Setting(key.clone()))? else { return None };
+        setting.clone()
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -82,7 +88,7 @@ pub(super) fn read(job: &Job<'_>) -> Result<StoreContent> {
 }
 
 /// Like [`read`], but only the rows that are `wanted` are kept in memory.
-fn read_where(job: &Job<'_>, wanted: fn(&Row) -> bool) -> Result<StoreContent> {
+pub(super) fn read_where(job: &Job<'_>, wanted: fn(&Row) -> bool) -> Result<StoreContent> {
     let (folder, dir) = (DataDir::at(&job.dir), job.dir.display());
     if !job.dir.is_dir() {
         return Err(Error::Setup(format!("{dir} is not a folder")));
@@ -127,6 +133,12 @@ fn read_where(job: &Job<'_>, wanted: fn(&Row) -> bool) -> Result<StoreContent> {
         }
         if left == 0 || found.damage.is_empty() {
             name_risk(&mut found.damage);
+            if !found.damage.is_empty() {
+                Withdrawals::read(&job.dir)
+                    .repairs(|key| rows.setting(key))
+                    .into_iter()
+                    .for_each(|row| rows.apply(row));
+            }
             return Ok(StoreContent { rows, found, is_in_use });
         }
     }

@@ -14,17 +14,18 @@
 //! remaining steps, which only rename. No old file is ever changed or removed, and files that nacre doesn't know stay.
 
 use std::fmt;
-use std::fs;
+use std::fs::{self, DirBuilder};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::import::{Imported, import};
+use super::import::{Imported, import_compared};
 use super::rescue::CLOSE_PATIENCE;
-use super::{Job, Owner};
+use super::{Comparison, Job, Owner, Summary};
 use crate::error::{Error, Result};
-use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
+use crate::model::restart::{Restoration, RestoreAction};
 use crate::os::clock::wall_now_ms;
 use crate::os::names;
+use crate::os::rights::WithMode;
 use crate::os::sync::sync_folder;
 use crate::store::datadir::layout::{
     AUTHENTICATION, BEFORE_RESTORE, LOCK, LOGOUTS, Name, RESTORE_READY, RESTORE_UNFINISHED, TABLE,
@@ -38,6 +39,15 @@ const OLD: &str = "old";
 /// These names stay in place. A restore must neither end the authentication nor revive a session of the console.
 const STAYING: [&Name; 6] = [LOCK, AUTHENTICATION, LOGOUTS, BEFORE_RESTORE, RESTORE_UNFINISHED, RESTORE_READY];
 
+/// A backup that is to be restored.
+#[derive(Clone, Copy)]
+pub(crate) struct Source<'a> {
+    pub(crate) file: &'a Path,
+    pub(crate) summary: &'a Summary,
+    /// Whether its accounts replace the present ones of the same node.
+    pub(crate) wants_accounts: bool,
+}
+
 /// The result of [`restore`].
 pub(crate) struct Restored {
     imported: Option<Imported>,
@@ -50,7 +60,8 @@ pub(crate) struct Restored {
 /// # Errors
 /// [`Error::Setup`] when a node is running on the folder. After any error the folder has its old data, unless the text
 /// says that the restore is not finished.
-pub(crate) fn restore(job: &Job<'_>, backup: Option<&Path>) -> Result<Restored> {
+pub(crate) fn restore(job: &Job<'_>, backup: Option<Source<'_>>) -> Result<Restored> {
+    create_linked_folder(&job.dir);
     let file_owner = Owner::of(&job.dir);
     let folder = DataDir::at(&job.dir);
     folder.create().map_err(StoreError::into_setup)?;
@@ -74,12 +85,23 @@ pub(crate) fn restore(job: &Job<'_>, backup: Option<&Path>) -> Result<Restored> 
     Ok(Restored { imported, old })
 }
 
+/// Creates the missing folder to which a link above `dir` leads. systemd makes such a link for the home of a service.
+fn create_linked_folder(dir: &Path) {
+    let dangling = dir.ancestors().find(|above| above.is_symlink() && !above.exists());
+    let target = dangling.and_then(|link| Some(link.parent()?.join(fs::read_link(link).ok()?)));
+    // If this fails, so does the creation of the data folder, which says why.
+    let _ = target.map(|target| DirBuilder::new().with_mode(0o700).create(target));
+}
+
 /// Carries out step 1.
-fn prepare(job: &Job<'_>, work: &Path, backup: Option<&Path>) -> io::Result<Option<Imported>> {
+fn prepare(job: &Job<'_>, work: &Path, backup: Option<Source<'_>>) -> io::Result<Option<Imported>> {
     let new = Job { dir: work.join(NEW), progress: job.progress };
     fs::create_dir_all(work.join(OLD))?;
     fs::create_dir(&new.dir)?;
-    let imported = backup.map(|file| import(&new, Some(file), false, MAX_DOWNTIME_MS));
+    // A node may have run since the plan was shown, so the comparison is made again under the lock.
+    let imported = backup.map(|Source { file, summary, wants_accounts }| {
+        import_compared(&new, file, Comparison::new(job, summary, wants_accounts))
+    });
     wait_until_closed(&new.dir, CLOSE_PATIENCE);
     let imported = imported.transpose().map_err(|error| io::Error::other(error.message()))?;
     if imported.is_some() {

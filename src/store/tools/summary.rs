@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use super::behind::{self, RaftPosition};
+use super::comparison::Side;
 use super::kind::{Counts, count};
 use super::texts::TextCheck;
 use super::{Job, incoming};
 use crate::error::Result;
+use crate::model::kind::RowKind;
 
 /// What a backup that would import holds.
 #[derive(Debug, Clone)]
@@ -20,6 +22,9 @@ pub(crate) struct Summary {
     pub(crate) behind: Option<String>,
     /// Describes each configuration whose content was already damaged when the backup was made.
     pub(crate) broken: Vec<String>,
+    /// Whether it has more than a first start creates.
+    pub(crate) has_data: bool,
+    pub(super) side: Side,
 }
 
 /// Reads the backup in `file`, or on standard input, as an import would.
@@ -30,18 +35,22 @@ pub(crate) struct Summary {
 pub(crate) fn summarize(job: &Job<'_>, file: Option<&Path>) -> Result<Summary> {
     let mut kinds = Counts::new();
     let mut texts = TextCheck::default();
-    let mut position = None;
+    let (mut position, mut has_data, mut side) = (None, false, Side::default());
     let header = incoming::read(job, file, &mut |row, _| {
         count(&mut kinds, &row);
         texts.take(&row);
         if let Some(found) = behind::raft_position(&row) {
             position = Some(found);
         }
+        has_data |= RowKind::of(&row).is_data() && !row.is_of_first_admin();
+        side.take(row);
         Ok(())
     })?;
     // A single node that was restored from a member's backup still has that member's position. Only the backups of real
     // members have the note `behind`.
     let date_ms = header.as_ref().and_then(|header| header.date_ms());
-    let behind = header.and_then(|header| header.behind);
-    Ok(Summary { date_ms, kinds, position: behind.as_ref().and(position), behind, broken: texts.broken().collect() })
+    let (behind, marks) = header.map(|header| (header.behind, [header.origin, header.token_key])).unwrap_or_default();
+    side.marks.extend(marks.into_iter().flatten());
+    let (position, broken) = (behind.as_ref().and(position), texts.broken().collect());
+    Ok(Summary { date_ms, kinds, position, behind, broken, has_data, side })
 }

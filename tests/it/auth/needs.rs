@@ -176,6 +176,7 @@ const STATED: &[(&str, &str, Access)] = &[
     ("GET", "/access", READ_ACCOUNTS),
     ("GET", "/restart", LOGGED_IN),
     ("GET", "/backup", READ_ACCOUNTS),
+    ("DELETE", "/v1/status/empty", ADMIN),
     ("GET", "/v1/backup", READ_ACCOUNTS),
     ("GET", "/cluster", LOGGED_IN),
     ("GET", "/namespaces", LOGGED_IN),

@@ -110,7 +110,7 @@ fn a_node_that_starts_among_another_cluster_is_not_ready_and_says_how_to_join() 
     trio.servers.iter().chain([&added]).for_each(|server| name_members(server, &all));
     assert!(added.term().success());
     added.restart_without_peers();
-    wait_for_part(LIMIT, "delete protocol/raft", || added.fetch(READINESS).text());
+    wait_for_part(LIMIT, "nacre store restore --empty", || added.fetch(READINESS).text());
     added.fetch(&format!("{READINESS}?lastResort=true")).expect_refusal(500, "another cluster");
 
     assert!(added.term().success());

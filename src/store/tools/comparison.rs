@@ -1,0 +1,181 @@
+//! Compares a backup with the data that it is to replace, and chooses the accounts that the node has afterwards.
+//!
+//! A restore undoes a mistake or a loss, but must not let anybody in again whose access was withdrawn since. So the present
+//! accounts stay if they are readable, and are those of the backup's node or cluster. That shows by a common *mark*, which is
+//! a random text that only related data can share: the id of a store, the number of a member, a generated key for tokens, or
+//! the salted hash of a password. The first administrator's hash is none, because it follows from the settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::behind::raft_position;
+use super::export::key_of;
+use super::reading::{Rows, read_where};
+use super::{Job, Summary};
+use crate::model::account::ADMIN_ROLE;
+use crate::model::configuration::value::{KeyId, Value, ValueKey};
+use crate::model::configuration::{Record, RecordKey};
+use crate::model::kind::RowKind;
+use crate::model::settings::{Setting, SettingKey};
+use crate::model::{Row, RowKey};
+use crate::store::origin::Origin;
+use crate::store::withdrawals::Withdrawals;
+
+/// What is compared of a backup or a store.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Side {
+    pub(super) marks: BTreeSet<String>,
+    accounts: Rows,
+    secrets: BTreeMap<ValueKey, Arc<Value>>,
+}
+
+impl Side {
+    pub(super) fn take(&mut self, row: Row) {
+        self.marks.extend(raft_position(&row).into_iter().flat_map(|position| position.members));
+        if let Row::Setting(_, Some(setting)) = &row
+            && let Setting::User(user) = &**setting
+            && !row.is_of_first_admin()
+            && !user.password_hash.is_empty()
+        {
+            self.marks.insert(user.password_hash.clone());
+        }
+        match row {
+            Row::Configuration(RecordKey::Value(key), Some(Record::Value(value))) if value.is_secret() => {
+                self.secrets.insert(key, value);
+            }
+            row if RowKind::of(&row).is_of_accounts() => self.accounts.apply(row),
+            _ => {}
+        }
+    }
+
+    /// Reads the folder of `job`, and says whether its store is sound.
+    fn of_store(job: &Job<'_>) -> (Self, bool) {
+        let content =
+            read_where(job, |row| matches!(row, Row::Setting(..) | Row::Configuration(RecordKey::Value(_), _)));
+        let (mut side, origin) = (Self::default(), Origin::read(&job.dir));
+        let is_sound = content.as_ref().is_ok_and(|content| content.found.damage.is_empty());
+        content.into_iter().flat_map(|content| content.rows.0.into_values()).for_each(|row| side.take(row));
+        if origin.as_ref().is_none_or(|origin| !origin.began_empty) {
+            side.marks.extend(key_of(&job.dir).unwrap_or_default());
+        }
+        side.marks.extend(origin.map(|origin| origin.id));
+        (side, is_sound)
+    }
+}
+
+/// Whose accounts a node has after a restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Accounts {
+    Present,
+    /// Those of the backup, because the user wants them, or because the folder has none of the backup's node.
+    Backup,
+    /// Those of the backup without what has been withdrawn since, because the present ones are damaged.
+    BackupWithoutWithdrawn,
+}
+
+/// What a restore would do to accounts and secrets.
+pub(crate) struct Comparison {
+    pub(crate) accounts: Accounts,
+    /// Whether the backup or the folder has any accounts.
+    pub(crate) has_accounts: bool,
+    /// How the accounts of the backup differ from the present ones of the same node, one line each.
+    pub(crate) differences: Vec<String>,
+    /// The administrators that are added, because the chosen accounts have none.
+    pub(crate) added_admins: Vec<Arc<str>>,
+    /// The secrets that have been set since the backup.
+    pub(crate) older_secrets: Vec<ValueKey>,
+    /// The rows of the chosen accounts.
+    pub(super) rows: Vec<Row>,
+    /// The key for tokens that goes with them, unless it is the backup's.
+    pub(super) token_key: Option<String>,
+}
+
+impl Comparison {
+    /// Compares a `backup` with the folder of `job`. With `wants_accounts`, those of the backup count in any case.
+    pub(crate) fn new(job: &Job<'_>, backup: &Summary, wants_accounts: bool) -> Self {
+        let (backup, (present, is_sound)) = (&backup.side, Side::of_store(job));
+        let is_same_node = !backup.marks.is_disjoint(&present.marks);
+        let (accounts, mut chosen, other) = match (is_same_node && !wants_accounts, is_sound) {
+            (true, true) => (Accounts::Present, present.accounts.clone(), &backup.accounts),
+            (true, false) => (Accounts::BackupWithoutWithdrawn, backup.accounts.clone(), &present.accounts),
+            (false, _) => (Accounts::Backup, backup.accounts.clone(), &present.accounts),
+        };
+        if accounts == Accounts::BackupWithoutWithdrawn {
+            let repairs = Withdrawals::read(&job.dir).repairs(|key| chosen.setting(key));
+            repairs.into_iter().for_each(|row| chosen.apply(row));
+        }
+        let added_admins = if admins(&chosen).is_empty() { admins(other) } else { Vec::new() };
+        for user in &added_admins {
+            for key in
+                [SettingKey::User(user.clone()), SettingKey::Role { role: ADMIN_ROLE.into(), user: user.clone() }]
+            {
+                chosen.apply(Row::Setting(key.clone(), other.setting(&key)));
+            }
+        }
+        let is_later = |key, old: &Arc<Value>| {
+            present
+                .secrets
+                .get(key)
+                .is_some_and(|now| now.version != old.version && now.modified.time_us > old.modified.time_us)
+        };
+        Self {
+            accounts,
+            has_accounts: backup.accounts.len() + present.accounts.len() > 0,
+            differences: if is_same_node && is_sound {
+                differences(&backup.accounts, &present.accounts)
+            } else {
+                Vec::new()
+            },
+            added_admins,
+            older_secrets: backup
+                .secrets
+                .iter()
+                .filter(|(key, old)| is_later(*key, old))
+                .map(|(key, _)| key.clone())
+                .collect(),
+            rows: chosen.0.into_values().collect(),
+            token_key: key_of(&job.dir).unwrap_or_default().filter(|_| accounts != Accounts::Backup),
+        }
+    }
+}
+
+impl Summary {
+    /// Returns the secrets that none of these `keys` decrypts.
+    pub(crate) fn secrets_without(&self, keys: &[KeyId]) -> Vec<ValueKey> {
+        let is_locked = |value: &Value| value.sealed().is_some_and(|sealed| !keys.contains(&sealed.key));
+        self.side.secrets.iter().filter(|(_, value)| is_locked(value)).map(|(key, _)| key.clone()).collect()
+    }
+}
+
+fn admins(accounts: &Rows) -> Vec<Arc<str>> {
+    let granted = accounts.0.keys().filter_map(|key| match key {
+        RowKey::Setting(SettingKey::Role { role, user }) if **role == *ADMIN_ROLE => Some(user.clone()),
+        _ => None,
+    });
+    granted.filter(|user| accounts.setting(&SettingKey::User(user.clone())).is_some()).collect()
+}
+
+fn differences(backup: &Rows, present: &Rows) -> Vec<String> {
+    let describe = |key: &RowKey| {
+        let RowKey::Setting(key) = key else { return None };
+        let name = match key {
+            SettingKey::User(user) => format!("the user {user}"),
+            SettingKey::Role { role, user } => format!("the role {role} of {user}"),
+            SettingKey::Permission { role, resource, action } => {
+                format!("the permission {action} on {resource} for {role}")
+            }
+            SettingKey::Switches | SettingKey::Namespace(_) | SettingKey::RaftPosition | SettingKey::Grantee(_) => {
+                return None;
+            }
+        };
+        match (backup.setting(key).as_deref(), present.setting(key).as_deref()) {
+            (Some(_), None) => Some(format!("the backup has {name}")),
+            (None, Some(_)) => Some(format!("the backup lacks {name}")),
+            (Some(Setting::User(old)), Some(Setting::User(now))) if old.password_hash != now.password_hash => {
+                Some(format!("the backup has another password for {name}"))
+            }
+            _ => None,
+        }
+    };
+    BTreeSet::from_iter(backup.0.keys().chain(present.0.keys())).into_iter().filter_map(describe).collect()
+}
