@@ -31,7 +31,6 @@ use super::{Admitted, App, empty};
 use crate::auth::Area;
 use crate::model::ServiceKey;
 use crate::model::address::is_label;
-use crate::model::command::Presumption;
 use crate::model::dns::{ADDRESS_LABEL, MAX_NAME_CHARS, NAMESPACE_LABEL, Records};
 use crate::model::plural::some_of;
 use crate::model::restart::Restart;
@@ -199,13 +198,9 @@ pub(crate) fn look_up(app: &App, _: &Admitted, name: &str, is_srv: bool) -> Foun
         }
         _ => {}
     }
-    let awaits_clients = |service: &Arc<Service>| service.any(|slot| slot.presumption() == Some(Presumption::Restored));
     let is_heard = || fits.iter().any(|service| service.has_been_heard()) || asked.has_departed(app);
-    if (may_lack_services() || fits.iter().any(awaits_clients)) && !is_heard() {
-        Found::Unknown
-    } else {
-        Found::Nothing
-    }
+    let is_unknown = may_lack_services() && !is_heard() || fits.iter().any(|service| service.awaits_its_clients());
+    if is_unknown { Found::Unknown } else { Found::Nothing }
 }
 
 fn encode(app: &App, zone: Zone<'_>, key: &ServiceKey, view: &ServiceView) -> Records {

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use super::configurations::preload;
@@ -51,6 +51,8 @@ pub(crate) struct Beginning {
     can_judge: AtomicBool,
     /// Whether the alert is raised here or at a peer.
     is_raised: AtomicBool,
+    /// Is notified of new evidence. A single node without any has nothing to look after.
+    raised: Notify,
 }
 
 impl Beginning {
@@ -61,6 +63,7 @@ impl Beginning {
             dir: Some(config.data_dir.clone()),
             is_raised: evidence(&origin, date_ms()).is_some().into(),
             can_judge: config.standalone.into(),
+            raised: Notify::new(),
             saved: origin.clone().into(),
             origin: origin.into(),
         }
@@ -97,6 +100,7 @@ pub(super) fn note(app: &App, sign: Sign) {
     if is_news && open_since_ms(app, &origin, now_ms).is_some() {
         origin.sign = Some((sign, now_ms));
         app.beginning.is_raised.store(true, Relaxed);
+        app.beginning.raised.notify_one();
     }
 }
 
@@ -161,10 +165,13 @@ pub(crate) fn start(app: &Arc<App>) {
             let is_saved = app.beginning.saved.try_lock().is_some_and(|saved| *saved == origin);
             // The store reports why its folder can't be written.
             let is_saved = is_saved || save(&app).await.is_ok();
-            if is_saved && !app.has_group() && origin.empty_since_ms.is_none() {
-                return;
+            if is_saved && !app.has_group() && !is_raised(&app) {
+                app.beginning.raised.notified().await;
+                continue;
             }
-            sleep(if app.has_group() || is_raised(&app) { LOOK } else { LOOK * 4 }).await;
+            // A member notes its cluster soon after it has joined, because it may lose its log at any time.
+            let is_joining = app.has_group() && origin.cluster.is_none();
+            sleep(if is_joining { LOOK / 10 } else { LOOK }).await;
         }
     }));
 }
@@ -214,7 +221,7 @@ async fn search(app: Arc<App>, dir: PathBuf) {
         );
         if let Ok(Some(file)) = found.await {
             app.beginning.origin.lock().older_backup = Some(file.display().to_string());
-            return look(&app);
+            return app.beginning.raised.notify_one();
         }
     }
 }

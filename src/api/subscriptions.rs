@@ -20,9 +20,13 @@ use crate::auth::access::{Names, READ};
 use crate::error::{Error, Result};
 use crate::model::ServiceKey;
 use crate::net::proxy::Caller;
+use crate::os::clock::wall_now_ms;
 use crate::push::streams::{Outbox, Topic};
 use crate::push::{Gate, Proof, Sender, SubscribeRequest, life_ms};
+use crate::wire::agent::{Agent, ClientType, Version};
 
+/// Running applications have connected and registered again this many ms after a start.
+const RETURN_MS: u64 = 15_000;
 /// The maximum length of all names in the subscription of a connected client together, in bytes.
 const MAX_TOPIC_BYTES: usize = 2048;
 /// The maximum length of the names of the clusters in a UDP subscription, in bytes. This node has to build a list for
@@ -72,6 +76,24 @@ pub(crate) fn subscribe(app: &App, _: &Admitted, outbox: &Arc<Outbox>, topic: &T
     let is_subscribed = app.push.streams().subscribe(outbox, topic.clone(), app.clock.now_ms());
     app.former.arrival.notify_one();
     if is_subscribed { Ok(()) } else { Err(Error::Limit("too many subscriptions".into())) }
+}
+
+/// Fails if a connected client with this `agent` had better subscribe again later, because the node has just been restored
+/// from a backup, and the service's instances are not back yet.
+///
+/// After a reconnect, the Java client hands the answer to its subscription straight to the application, even an empty
+/// list that it was told to ignore. From 2.5.0 on, it uses its own list if the request fails, and repeats that.
+pub(crate) fn check_is_known(app: &App, service: &ServiceKey, agent: impl FnOnce() -> Option<Agent>) -> Result<()> {
+    let restart = &app.console.restart;
+    let is_too_early = restart.report.is_from_backup()
+        && restart.serving_ms().is_some_and(|ms| wall_now_ms().abs_diff(ms) < RETURN_MS)
+        && agent().is_some_and(|agent| agent.client == ClientType::Java && agent.version >= Version(2, 5, 0))
+        && app.registry.find_service(service).is_some_and(|one| !one.has_usable() && one.awaits_its_clients());
+    if is_too_early {
+        Err(Error::Unavailable("the instances of this service are not back yet after a restore".into()))
+    } else {
+        Ok(())
+    }
 }
 
 /// Ends a subscription of a connected client.

@@ -166,7 +166,11 @@ impl Inner {
         let mut all = others.clone();
         all.insert(self.base.network.own.to_string(), own.clone());
         all.retain(|address, _| listed.contains(address));
-        let Some(founder) = founder(&listed, &all) else { return false };
+        let Some(founder) = founder(&listed, &all) else {
+            // An objection may be about a node that has stopped since.
+            *self.objection.lock() = None;
+            return false;
+        };
         if !self.may_found(founder, &all).await || **founder != *self.base.network.own {
             return false;
         }

@@ -10,13 +10,14 @@ use super::Grpc;
 use super::client::Client;
 use super::frames::Message;
 use super::payload::Payload;
-use super::requests::{Call, Refusal};
+use super::requests::{Call, FAILED, Refusal};
 use crate::api::admit::callers;
 use crate::api::instances::lists::{self, DatedList, ListForm};
 use crate::api::subscriptions;
 use crate::auth::Area;
 use crate::push::streams::Topic;
-use crate::wire::grpc::{done, notification};
+use crate::wire::agent::Agent;
+use crate::wire::grpc::{done, notification, typed_failure};
 
 /// How often this node looks for lists that it has to send to subscribers. Only lists that can't be sent at once have
 /// to wait for this.
@@ -51,6 +52,12 @@ impl Grpc {
         let Call { request, client, .. } = call;
         let topic = call.topic();
         if request.subscribe {
+            let agent = || client.outbox.client().map(|info| Agent::parse(&info.agent, ""));
+            // After the general type, the client would repeat the request at once, while its caller waits.
+            if let Err(error) = subscriptions::check_is_known(&self.app, &topic.service, agent) {
+                let failure = typed_failure(call.answer_kind, &request.request_id, FAILED, error.message());
+                return Ok(Payload::new(call.answer_kind, failure).into());
+            }
             subscriptions::subscribe(&self.app, &call.admitted, &client.outbox, &topic)?;
         } else {
             subscriptions::unsubscribe(&self.app, &call.admitted, &client.outbox, &topic)?;

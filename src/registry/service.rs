@@ -26,6 +26,7 @@ use super::numbers::Numbers;
 use super::slot::Slot;
 use super::{DatedList, digest};
 use crate::model::clock::Now;
+use crate::model::command::Presumption;
 use crate::model::dns::Records;
 use crate::model::fact::Fact;
 use crate::model::{ClusterKey, ClusterSettings, Instance, InstanceKey, Row, ServiceKey, ServiceSettings};
@@ -429,6 +430,11 @@ impl Service {
     /// Whether the service has had an instance whose client was known to be alive in this run.
     pub(crate) fn has_been_heard(&self) -> bool {
         self.any(|slot| self.heard_ms(slot) > 0) || self.has_lost_heard.load(Ordering::Relaxed)
+    }
+
+    /// Whether restored instances are kept from callers until their clients are back, and none has been yet.
+    pub(crate) fn awaits_its_clients(&self) -> bool {
+        self.any(|slot| slot.presumption() == Some(Presumption::Restored)) && !self.has_been_heard()
     }
 
     /// Returns what this node knows about a registered instance and can send to its peers.

@@ -329,7 +329,7 @@ fn unknown_names_of_ours_are_refused_with_the_nearest() {
 
 #[test]
 fn a_property_beside_those_of_a_feature_works_or_gets_a_warning() {
-    for name in ["dns.namespace", "dns.forward-servers", "dns.anything-else", "empty-service.anything-else"] {
+    for name in ["dns.forward-servers", "dns.anything-else", "empty-service.anything-else"] {
         let warnings = load(&format!("nacos.naming.{name}=prod")).unwrap().warnings;
         assert!(matches!(&warnings[..], [one] if one.starts_with(&format!("nacos.naming.{name} ("))), "{warnings:?}");
     }

@@ -18,9 +18,11 @@ use crate::metrics::OPENED;
 use crate::program::{execute, nacre};
 use crate::requests::{Requests, instance_target};
 use crate::server::Server;
-use crate::wait::wait_for_value;
+use crate::wait::{wait_for_part, wait_for_value};
 
-const ON: &str = "nacos.naming.dns.enabled=true\nnacos.naming.dns.port=0\n";
+pub(crate) const ON: &str = "nacos.naming.dns.enabled=true\nnacos.naming.dns.port=0\n";
+const MISSING: &str = "Non-Existent Domain";
+pub(crate) const UNKNOWN: &str = "Server Failure";
 const ORDERS: &str = "DEFAULT_GROUP@@orders";
 const OWN: Ipv4Addr = Ipv4Addr::LOCALHOST;
 /// Istio delivers other machines from this address, so a node doesn't take it for its own.
@@ -102,6 +104,12 @@ fn orders(to: SocketAddr) -> String {
     resolve_from(OWN, to, "orders.nacos")
 }
 
+/// Asks the running process of a node that may have restarted.
+pub(crate) fn latest_answer(server: &Server, name: &str) -> String {
+    let starts = server.whole_log().matches("DNS answers for").count();
+    resolve_from(OWN, address_of_start(server, starts.saturating_sub(1)), name)
+}
+
 fn register_two(server: &Server) {
     ["127.0.0.2", "127.0.0.3"].into_iter().for_each(|ip| server.register(ORDERS, ip, 80, LASTING));
 }
@@ -110,7 +118,7 @@ fn register_two(server: &Server) {
 fn answers_follow_the_registry_and_survive_a_kill() {
     let mut server = Server::configured(&["--dns"], &format!("nacos.naming.dns.port=0\n{OPENED}"));
     let dns = address(&server);
-    assert_eq!(orders(dns), "");
+    assert_eq!(orders(dns), MISSING);
     register_two(&server);
     assert_eq!(orders(dns), "127.0.0.2 127.0.0.3");
     run(&server, "offline 127.0.0.2").is(0, &[]);
@@ -175,7 +183,7 @@ fn the_operator_sees_a_refusal_and_a_reload_heals_it() {
     server.wait_for_output("DNS refuses 127.0.0.6");
     assert_eq!(server.whole_log().matches("DNS refuses").count(), 1);
     server.reconfigure(&format!("{ON}nacre.dns.allow-networks=127.0.0.6"));
-    wait_for_value(PATIENCE, "an answer", "", ask);
+    wait_for_value(PATIENCE, "an answer", MISSING, ask);
     wait_for_value(PATIENCE, "the end of the alert", false, || server.fetch("/v1/status").text().contains("refuses"));
 }
 
@@ -187,11 +195,49 @@ fn with_authentication_only_the_named_namespaces_are_served() {
         site.manage("POST", &target).expect_ok("a registration");
     }
     let both = || ["orders.nacos", "orders.dev.ns.nacos"].map(|name| resolve_from(OWN, address(&site.server), name));
-    assert_eq!(both(), ["", ""]);
-    site.server.wait_for_output("finds no service until nacre.dns.namespaces is set");
-    site.server.reconfigure(&format!("{PROPERTIES}\n{ON}nacre.dns.namespaces=dev"));
-    wait_for_value(PATIENCE, "the namespace dev", ["", "127.0.0.2"], both);
+    let alerts = || site.manage("GET", "/v1/status").json()["nodeAlerts"].to_string();
+    assert_eq!(both(), [UNKNOWN; 2]);
+    wait_for_part(PATIENCE, "finds no service until nacre.dns.namespaces is set", alerts);
+    site.server.reconfigure(&format!("{PROPERTIES}\n{ON}nacre.dns.namespaces=dev,prod"));
+    wait_for_value(PATIENCE, "the namespace dev", [MISSING, "127.0.0.2"], both);
     site.server.wait_for_output("DNS is asked about the namespace public");
+    wait_for_part(PATIENCE, "DNS is set to serve prod, but no namespace has that id", alerts);
+}
+
+#[test]
+fn a_reload_does_not_leave_dns_without_a_namespace() {
+    let server = Server::configured(&[], ON);
+    register_two(&server);
+    server.reconfigure(&format!("{PROPERTIES}\n{ON}"));
+    server.wait_for_output("finds no service until nacre.dns.namespaces is set");
+    assert_eq!((&*orders(address(&server)), server.fetch("/v1/status").status), ("127.0.0.2 127.0.0.3", 200));
+}
+
+#[test]
+fn instances_that_wait_for_their_clients_after_a_long_downtime_give_no_empty_answer() {
+    let mut server = Server::configured(&[], &format!("{ON}nacre.restore.max-downtime-ms=0"));
+    register_two(&server);
+    server.term_and_restart();
+    assert_eq!(latest_answer(&server, "orders.nacos"), UNKNOWN);
+    assert_eq!(latest_answer(&server, "cart.nacos"), MISSING);
+    server.register(ORDERS, "127.0.0.2", 80, LASTING);
+    assert_eq!(latest_answer(&server, "orders.nacos"), "127.0.0.2");
+    server.change("DELETE", &instance_target(ORDERS, "127.0.0.2", 80, ""));
+    assert_eq!(latest_answer(&server, "orders.nacos"), "");
+}
+
+#[test]
+fn unread_answers_hold_up_no_other_address_and_arrive_whole() {
+    if lacks_loopback_network() {
+        return;
+    }
+    let server = Server::configured(&[], &format!("{ON}nacos.core.auth.enabled=false"));
+    (0..200).for_each(|number| server.register("DEFAULT_GROUP@@large", &format!("127.0.1.{number}"), 80, LASTING));
+    register_two(&server);
+    let mut unread: Vec<TcpStream> = (0..20).map(|_| connect(OTHER_MACHINE, address(&server))).collect();
+    unread.iter_mut().for_each(|stream| stream.write_all(&framed(&query("large.nacos")).repeat(500)).unwrap());
+    assert_eq!(orders(address(&server)), "127.0.0.2 127.0.0.3");
+    (0..500).for_each(|_| assert_eq!(read_answer(&mut unread[0]).split(' ').count(), 200));
 }
 
 #[test]

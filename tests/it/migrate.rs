@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::client::Answer;
 use crate::cluster::trio::Trio;
+use crate::every_day::run;
 use crate::grpc::client::{Client, addresses};
 use crate::grpc::configurations::md5;
 use crate::program::{Done, execute, nacre};
@@ -350,4 +351,18 @@ fn instances_that_nacos_refuses_to_show_are_left_out() {
     source.state().hook =
         Box::new(|target, _| target.contains("clusterName=west").then(|| Mishap::Answer((400, "illegal".into()))));
     migrate(&source.url, home.path(), &DRY_RUN).is(1, &["the instances of west in public/G@@orders: Nacos refuses"]);
+}
+
+#[test]
+fn a_nacre_is_only_copied_if_nothing_would_stay_behind() {
+    let (source, home) = (Server::start(&[]), tempfile::tempdir().unwrap());
+    source.register("orders", "127.0.0.2", 80, "");
+    let copy = |flags| migrate(&format!("http://{}", source.address()), home.path(), flags);
+    for (change, undo) in [("values set host one", "values remove host"), ("offline 127.0.0.2", "online 127.0.0.2")] {
+        run(&source, change).is(0, &[]);
+        copy(&[]).is(3, &["values or maintenances", "nacre store restore"]);
+        run(&source, undo).is(0, &[]);
+        copy(&["--dry-run"]).is(0, &[]);
+    }
+    assert!(!home.path().join("data").exists());
 }

@@ -137,3 +137,33 @@ fn backups_wait_for_their_disk_and_go_on_in_their_series() {
         wait_for_file("-000002.jsonl");
     }
 }
+
+#[test]
+fn a_disk_for_backups_that_is_missing_at_a_start_is_away_until_the_path_changes() {
+    let Some(disk) = disk() else { return };
+    let properties = |dir| format!("nacre.backup.dir={dir}\nnacre.backup.every-ms=100\n");
+    let mut server = Server::prepared(&[], &properties("mnt/nacre"));
+    let point = MountPoint::new(server.home().join("mnt"), disk.path());
+    let wait_for_file = |dir: PathBuf, ending: &str| {
+        let is_there = || dir.exists() && names(&dir).iter().any(|name| name.ends_with(ending));
+        wait_until(LIMIT, ending, || is_there().then_some(()).ok_or_else(|| "no such file".to_owned()))
+    };
+    server.restart();
+    server.change("POST", &publication("before"));
+    wait_for_file(point.0.join("nacre"), "-000001.jsonl");
+    assert!(server.term().success() && point.unmount());
+    for name in ["first", "second"] {
+        server.restart();
+        server.change("POST", &publication(name));
+        server.wait_for_text(LIMIT, "/v1/status", "is away");
+        assert_eq!(names(&point.0), [""; 0]);
+        server.kill9();
+    }
+    server.restart();
+    point.mount(disk.path());
+    wait_for_file(point.0.join("nacre"), "-000002.jsonl");
+    assert!(server.term().success() && point.unmount());
+    server.configure(&properties("mnt/other"));
+    server.restart();
+    wait_for_file(point.0.join("other"), "-000001.jsonl");
+}

@@ -1,11 +1,14 @@
 //! Tests of `nacre store` with the data of a real node.
 
+mod accounts;
 mod ages;
 mod backups;
 pub(crate) mod configurations;
+mod empty;
 mod full_disk;
 mod interims;
 mod lost_files;
+mod members;
 mod restores;
 
 use std::fs;

@@ -17,18 +17,18 @@ async fn nodes_of_two_groups_do_not_exchange_data() {
     tokio::time::sleep(Duration::from_secs(40)).await;
     assert_eq!((world.ports(1), world.ports(2)), ([1].into(), [2, 3, 4, 5].into()));
     world.run(1, register(6)).await.unwrap();
-    // Do what the log message recommends: delete the Raft folder of the node.
+    // Without its Raft log, the node still keeps the data that the group lacks.
     world.close(&[2]).await;
-    let raft_folder = world.folder(2).join(FOLDER);
-    std::fs::remove_dir_all(&raft_folder).unwrap();
+    std::fs::remove_dir_all(world.folder(2).join(FOLDER)).unwrap();
+    world.start(2, &[1, 2]).await;
+    world.until("it objects", |world| world.group(2).has_objection()).await;
+    tokio::time::sleep(Duration::from_secs(40)).await;
+    assert_eq!((world.ports(2), world.state(1).voters.len()), ([2, 3, 4, 5].into(), 1));
+    world.close(&[2]).await;
+    std::fs::remove_dir_all(world.folder(2)).unwrap();
     world.start(2, &[1, 2]).await;
     world.led(&[1, 2], &[1, 2]).await;
     world.until_ports(&[1, 2], [1, 6]).await;
-    // The replaced rows have been written to a file, so that an operator can import them.
-    let beside = std::fs::read_dir(raft_folder.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
-    let kept: Vec<_> = beside.filter(|path| path.to_string_lossy().contains(".replaced-")).collect();
-    let text = std::fs::read_to_string(&kept[0]).unwrap();
-    assert_eq!((kept.len(), text.matches("10.1.1.1").count()), (1, 4), "{text}");
     world.close(&[1, 2]).await;
 }
 

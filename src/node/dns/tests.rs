@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
 
 use crate::api::dns::{Naming, name_of};
+use crate::api::fitness::{Trouble, Unfit};
+use crate::cluster::links::{Link, Pulse};
 use crate::dns::message::{Carrier, Responder};
 use crate::http::world::World;
 use crate::model::fault::Fault;
@@ -29,6 +32,7 @@ impl Dns {
 
     fn of(world: World) -> Self {
         world.app.dns.settings.write().is_enabled = true;
+        world.app.dns.unsure_until_ms.store(0, Relaxed);
         Self { world }
     }
 
@@ -57,7 +61,8 @@ impl Dns {
 
     /// Returns the sorted data of the answer, or its code if that is an error.
     fn resolve(&self, name: &str, kind: RecordType) -> String {
-        let answer = self.ask(name, kind);
+        let bytes = self.send(&query(name, kind, Some(1_232)).to_vec().unwrap(), OWN, Carrier::Udp);
+        let Ok(answer) = Message::from_vec(&bytes) else { return "silence".into() };
         if answer.response_code == ResponseCode::NoError {
             data(&answer.answers).join(", ")
         } else {
@@ -122,9 +127,9 @@ fn a_name_leads_to_the_service_that_fits_it_best() {
         ("orders.public.ns.nacos", "10.0.0.0"),
         ("0A000063.addr.nacos", "10.0.0.99"),
         ("twin.nacos", "ServFail"),
-        ("orders.hidden.ns.nacos", ""),
-        ("other.nacos", ""),
-        ("providers:shop.Api.nacos", ""),
+        ("orders.hidden.ns.nacos", "NXDomain"),
+        ("other.nacos", "NXDomain"),
+        ("providers:shop.Api.nacos", "NXDomain"),
         ("orders.example", "Refused"),
         ("ordersnacos", "Refused"),
         ("nacos.example", "Refused"),
@@ -133,18 +138,36 @@ fn a_name_leads_to_the_service_that_fits_it_best() {
     }
     dns.world.app.registry.apply(Row::Instance(fixtures::key("DEFAULT_GROUP@@TWIN", "10.0.0.10"), None), 1, true);
     assert_eq!(dns.resolve("twin.nacos", RecordType::A), "10.0.0.9");
+    dns.world.app.registry.apply(Row::Instance(fixtures::key(ORDERS, "10.0.0.0"), None), 1, true);
+    assert_eq!(dns.resolve("orders.nacos", RecordType::A), "10.0.0.1", "an empty service loses against Orders");
+
+    dns.world.app.dns.settings.write().namespace = Some("Dev".into());
+    let names = ["orders.nacos", "orders.shop.nacos", "orders.shop.public.ns.nacos"];
+    assert_eq!(names.map(|name| dns.resolve(name, RecordType::A)), ["10.0.0.3", "10.0.0.4", "10.0.0.2"]);
 }
 
 #[test]
-fn a_name_without_records_gets_an_soa_and_no_error() {
+fn a_name_exists_if_a_service_has_it_or_one_below_it() {
     let dns = Dns::new();
-    dns.add("public", ORDERS, "10.0.0.1");
-    let longest = format!("{0}.{0}.{0}.{1}.nacos", "a".repeat(63), "b".repeat(55));
-    let names = ["nacos", "ns.nacos", "dev.ns.nacos", "addr.nacos", "xyz.addr.nacos", "_tcp.orders.nacos", &longest];
-    let of_other_types = [RecordType::AAAA, RecordType::TXT, RecordType::NS].map(|kind| ("orders.nacos", kind));
-    for (name, kind) in names.map(|name| (name, RecordType::A)).into_iter().chain(of_other_types) {
-        let answer = dns.ask(name, kind);
-        assert!(answer.response_code == ResponseCode::NoError && answer.authoritative && answer.answers.is_empty());
+    for name in [ORDERS, "SHOP@@cart", "DEFAULT_GROUP@@pay.eu", "GONE@@old", "DEFAULT_GROUP@@providers:com.api"] {
+        dns.add("public", name, "10.0.0.1");
+    }
+    assert_eq!(dns.resolve("gone.nacos", RecordType::A), "");
+    dns.world.app.registry.apply(Row::Instance(fixtures::key("GONE@@old", "10.0.0.1"), None), 1, true);
+    dns.world.app.registry.apply(Row::Service(fixtures::service("GONE@@old"), None), 1, true);
+    let longest = format!("{0}.{0}.{0}.{1}", "a".repeat(63), "b".repeat(55));
+    let above = "ns public.ns addr _tcp.orders _tcp.cart.shop shop shop.public.ns default_group eu eu.default_group";
+    let missing = format!("db cart dev.ns xyz.addr _tcp.db _http._tcp.shop x.orders gone old.gone api {longest}");
+    let cases =
+        |names: &str, code| Vec::from_iter(names.split(' ').map(|name| (format!("{name}.nacos"), RecordType::A, code)));
+    let of_other_types =
+        [("orders.nacos", RecordType::AAAA), ("orders.nacos", RecordType::TXT), ("nacos", RecordType::NS)];
+    let of_other_types = of_other_types.map(|(name, kind)| (name.to_owned(), kind, ResponseCode::NoError)).into();
+    for (name, kind, code) in
+        [cases(above, ResponseCode::NoError), cases(&missing, ResponseCode::NXDomain), of_other_types].concat()
+    {
+        let answer = dns.ask(&name, kind);
+        assert_eq!((answer.response_code, answer.authoritative, answer.answers.len()), (code, true, 0), "{name}");
         let [Record { name: zone, ttl: 5, data: RData::SOA(soa), .. }] = &*answer.authorities else {
             panic!("{answer}")
         };
@@ -178,11 +201,14 @@ fn an_answer_has_what_a_subscriber_would_call() {
     let of_ipv6 = "fd000000000000000000000000000001.addr.nacos";
     let expected = [
         "0 1 81 0a000001.addr.nacos.",
-        &format!("0 32768 80 {of_ipv6}."),
-        "0 65535 80 0a000001.addr.nacos.",
-        "0 6554 5432 shop_db_1.example.",
+        "0 10 5432 shop_db_1.example.",
+        "0 100 80 0a000001.addr.nacos.",
+        &format!("0 50 80 {of_ipv6}."),
     ];
     assert_eq!(data(&answer.answers), expected);
+    let of_haproxy = data(&dns.ask("_HAProxy._tcp.orders.nacos", RecordType::SRV).answers);
+    let weights = Vec::from_iter(of_haproxy.iter().filter_map(|record| record.split(' ').nth(1)));
+    assert_eq!(weights, ["12800", "256", "2560", "25600"]);
     assert!(
         answer.answers.iter().all(|record| record.name.to_ascii() == "_http._tcp.oRdErS.nacos." && record.ttl == 5)
     );
@@ -272,7 +298,7 @@ fn damaged_queries_get_valid_answers_and_a_stranger_never_more_bytes_than_it_has
             codes.insert(u16::from(Message::from_vec(&answer).unwrap().response_code));
         }
     }
-    assert_eq!(codes, [0, 1, 4, 5, 16].into());
+    assert_eq!(codes, [0, 1, 3, 4, 5, 16].into());
 }
 
 #[test]
@@ -288,5 +314,44 @@ fn a_node_that_serves_no_lists_stays_silent() {
     for (fault, expected) in [(Fault::Hang, true), (Fault::Cut, true), (Fault::None, false)] {
         dns.world.app.faults.set(fault);
         assert_eq!(is_silent(&dns), [expected; 2], "{fault:?}");
+    }
+}
+
+#[test]
+fn after_a_start_without_instances_only_a_heard_service_has_no_srv_records() {
+    let dns = Dns::new();
+    let registry = &dns.world.app.registry;
+    dns.world.app.dns.unsure_until_ms.store(u64::MAX, Relaxed);
+    let both = |name| [RecordType::SRV, RecordType::A].map(|kind| dns.resolve(name, kind));
+    assert_eq!(both("orders.nacos"), ["silence", "NXDomain"]);
+    registry.apply(Row::Service(fixtures::service(ORDERS), Some(Arc::default())), 1, true);
+    assert_eq!(both("orders.nacos"), ["silence", ""]);
+    dns.put(fixtures::key(ORDERS, "10.0.0.1"), Instance { enabled: false, ..Instance::default() });
+    assert_eq!(both("orders.nacos"), ["", ""]);
+    registry.apply(Row::Instance(fixtures::key(ORDERS, "10.0.0.1"), None), 1, true);
+    assert_eq!(both("orders.nacos"), ["", ""]);
+    registry.apply(Row::Service(fixtures::service(ORDERS), None), 1, true);
+    assert_eq!([both("orders.nacos"), both("cart.nacos")], [["NXDomain", "NXDomain"], ["silence", "NXDomain"]]);
+}
+
+#[test]
+fn a_member_that_is_not_ready_only_answers_if_no_other_one_may_be() {
+    let dns = Dns::of(World::of_three());
+    let app = &dns.world.app;
+    dns.add("public", ORDERS, "10.0.0.1");
+    let peer = |trouble: Option<&str>| Link::Answers(Pulse { trouble: trouble.map(Into::into), ..Pulse::default() });
+    for (trouble, links, expected) in [
+        (None, [Link::Silent, Link::Silent], "10.0.0.1"),
+        (Some(Trouble::CutOff), [Link::Silent, Link::Silent], "silence"),
+        (Some(Trouble::CutOff), [Link::Silent, Link::Absent], "silence"),
+        (Some(Trouble::Store("full".into())), [peer(None), Link::Absent], "silence"),
+        (Some(Trouble::Store("full".into())), [peer(Some("full")), Link::Absent], "10.0.0.1"),
+        (Some(Trouble::Refused), [Link::Refuses { is_ready: false }, Link::Absent], "10.0.0.1"),
+    ] {
+        *app.unfit.write() = trouble.map(|trouble| Unfit { trouble, has_better: false });
+        for (address, link) in ["10.0.0.2:8848", "10.0.0.3:8848"].into_iter().zip(links.clone()) {
+            app.cluster.as_ref().unwrap().peers().links.set(address, Some(link));
+        }
+        assert_eq!(dns.resolve("orders.nacos", RecordType::A), expected, "{links:?}");
     }
 }

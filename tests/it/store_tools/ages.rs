@@ -4,7 +4,10 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::{path, store, transfer};
+use crate::grpc::client::Client;
 use crate::presumed::{LASTING, offered, register_three};
 use crate::requests::Requests;
 use crate::server::Server;
@@ -55,4 +58,25 @@ fn only_a_start_that_serves_ends_a_downtime() {
     server.restart();
     server.term();
     assert_ne!(alive(&server), stopped, "no client has to come");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn just_after_a_restore_a_java_subscriber_keeps_its_list_until_an_instance_is_back() {
+    let (mut server, port) = Server::with_grpc(&[], &with_limit(Duration::ZERO));
+    server.register("s", "127.0.0.9", 1, LASTING);
+    let backup = path(&server, "backup.jsonl");
+    transfer(&server, &["export"], &backup);
+    server.term_and_restart();
+    assert_eq!(Client::connect(port).await.subscribe("s").await, [""; 0], "a mere restart");
+    server.term();
+    super::restores::restore(&server, &["--yes", &backup]).is(0, &[]);
+    server.restart();
+    let mut java = Client::connect(port).await;
+    let request = json!({"namespace": "public", "groupName": "DEFAULT_GROUP", "serviceName": "s", "subscribe": true});
+    let (kind, answer) = java.request("SubscribeServiceRequest", request).await;
+    assert_eq!((&*kind, &answer["resultCode"]), ("SubscribeServiceResponse", &json!(500)));
+    assert_eq!(java.subscribe("other").await, [""; 0]);
+    assert_eq!(Client::connect_as(port, "Nacos-Java-Client:v2.4.3").await.subscribe("s").await, [""; 0]);
+    server.register("s", "127.0.0.9", 1, LASTING);
+    assert_eq!(java.subscribe("s").await.len(), 1);
 }

@@ -13,11 +13,11 @@ use crate::server::tested_program;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
-fn restore(server: &Server, arguments: &[&str]) -> Done {
+pub(super) fn restore(server: &Server, arguments: &[&str]) -> Done {
     execute(nacre().args(["store", "restore", "--home"]).arg(server.home()).args(arguments))
 }
 
-fn text(path: &Path) -> &str {
+pub(super) fn text(path: &Path) -> &str {
     path.to_str().expect("a plain path")
 }
 
@@ -25,7 +25,7 @@ fn command(server: &Server, name: &str) -> String {
     succeed(nacre().args([name, "--server", &server.address().to_string()]))
 }
 
-fn lose_disk(server: &mut Server) {
+pub(super) fn lose_disk(server: &mut Server) {
     server.kill9();
     fs::remove_dir_all(server.home().join("data")).expect("the data folder goes");
 }
@@ -240,14 +240,14 @@ fn a_stored_restore_opens_whole_and_its_interim_backups_stay_such() {
     assert_eq!((content(&mut server), old_data(&server).len()), ("version 4".to_owned(), 2));
 }
 
-fn publish_on_all(trio: &Trio, members: &[usize], content: &str) {
+pub(super) fn publish_on_all(trio: &Trio, members: &[usize], content: &str) {
     wait_until(LIMIT, "a publication", || {
         trio.servers[members[0]].try_publish("orders", content, &[]).expect("an answer").require_ok().map(drop)
     });
     wait_for_content(trio, members, content);
 }
 
-fn wait_for_content(trio: &Trio, members: &[usize], content: &str) {
+pub(super) fn wait_for_content(trio: &Trio, members: &[usize], content: &str) {
     for member in members {
         wait_for_value(LIMIT, "the content", content, || trio.servers[*member].configuration("orders").text());
     }
@@ -284,17 +284,17 @@ fn three_members_come_back_with_the_highest_raft_entry() {
 }
 
 #[test]
-fn a_member_that_is_restored_alone_says_that_the_cluster_has_replaced_its_data() {
+fn a_restored_member_that_loses_nothing_joins_and_says_that_the_cluster_has_replaced_its_data() {
     let mut trio = Trio::start("");
     publish_on_all(&trio, &[0, 1, 2], "one");
     let backup = trio.servers[0].home().join("backup.jsonl");
     transfer(&trio.servers[0], &["export"], &backup);
-    publish_on_all(&trio, &[0, 1, 2], "two");
+    trio.servers[1].publish("later", "two");
     assert!(trio.servers[0].term().success());
-    restore(&trio.servers[0], &["--yes", text(&backup)]).is(0, &["their data replace these"]);
+    restore(&trio.servers[0], &["--yes", text(&backup)]).is(0, &["--empty"]);
     for _ in 0..2 {
         trio.restart(&[0]);
-        wait_for_content(&trio, &[0], "two");
+        wait_for_value(LIMIT, "the later content", "two", || trio.servers[0].configuration("later").text());
         assert_eq!(status(&trio.servers[0])["lastRestore"]["replaced"], true);
         assert!(trio.servers[0].term().success());
     }

@@ -69,3 +69,20 @@ fn a_deletion_stays_known_without_retention_and_beyond_the_quota() {
     assert_eq!(compare(address, "a", &md5("old")).text(), "a%02G%01\n");
     assert_eq!(compare(address, "never", &md5("old")).text(), "");
 }
+
+#[test]
+fn a_gray_release_tells_nobody_else_of_a_deletion_and_its_readers_hear_of_its_end() {
+    let node = Node::start();
+    let address = node.server.address();
+    let is_told = |text: &str| !compare(address, "a", &md5(text)).text().is_empty();
+    let publish = |text, readers| patient(address).try_publish("a", text, &[("betaIps", readers)]).unwrap().text();
+    assert_eq!([publish("first", "127.0.0.1"), publish("gray", "127.0.0.9")], ["true"; 2]);
+    assert_eq!(["lost", "first", "gray"].map(is_told), [false, true, true]);
+    address.change("DELETE", &format!("{CONFIGS}?dataId=a&group=G&beta=true"));
+    assert_eq!(["lost", "first", "gray"].map(is_told), [false, true, true]);
+
+    patient(address).publish("a", "new");
+    address.change("DELETE", &format!("{CONFIGS}?dataId=a&group=G"));
+    assert_eq!(publish("gray", "127.0.0.9"), "true");
+    assert!(is_told("lost"));
+}

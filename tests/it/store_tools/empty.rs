@@ -1,0 +1,119 @@
+//! Tests of the node alert `empty`.
+
+use super::interims::DEFAULTS;
+use super::restores::{lose_disk, publish_on_all, restore, text};
+use super::*;
+use crate::auth::{FORGED, PROPERTIES, Site};
+use crate::clock::wrong_by;
+use crate::dns::{ON, UNKNOWN, latest_answer};
+use crate::wait::wait_for_part;
+
+const LIMIT: Duration = Duration::from_secs(60);
+/// With this, an alert ends within a second.
+const QUICK: &str = "nacre.journal.outage-ms=1000\n";
+const LIBRARY: (&str, &str) = ("User-Agent", "Nacos-Java-Client:v1.4.8");
+const LIST: &str = "/v1/ns/instance/list?serviceName=orders";
+
+/// Returns the text of the alert. The header is the server identity, which a node without logins passes over.
+fn alert(server: &Server) -> String {
+    let status = server.ask_with("GET", "/v1/status", &[("conformance-identity", "conformance-value")]).json();
+    let found = status["nodeAlerts"].as_array().unwrap().iter().find(|alert| alert["name"] == "empty");
+    found.map_or("", |alert| alert["detail"].as_str().unwrap()).to_owned()
+}
+
+/// Fails if DNS takes the node for an empty one, which it does as soon as there is evidence.
+#[track_caller]
+fn assert_is_sure(server: &Server) {
+    assert_eq!((&*latest_answer(server, "other.nacos"), &*alert(server)), ("Non-Existent Domain", ""));
+}
+
+fn refuse(server: &Server, token: &str, agent: (&str, &str)) {
+    assert_eq!(server.ask_with("GET", &format!("{LIST}&accessToken={token}"), &[agent]).status, 403);
+}
+
+#[test]
+fn an_older_backup_raises_it_until_a_restore_or_a_dismissal() {
+    let mut server = Server::configured(&[], &format!("{DEFAULTS}{ON}{QUICK}"));
+    server.publish("orders", "one");
+    server.term_and_restart();
+    assert_is_sure(&server);
+    let backup = backups::files(&server.home().join("backups"), "jsonl").remove(0);
+    for is_dismissed in [false, true] {
+        lose_disk(&mut server);
+        for _ in 0..2 {
+            server.restart();
+            wait_for_part(LIMIT, text(&backup), || alert(&server));
+            assert!(alert(&server).contains("nacre store restore"));
+            assert_eq!(latest_answer(&server, "orders.nacos"), UNKNOWN);
+            server.kill9();
+        }
+        if is_dismissed {
+            server.restart();
+            server.change("DELETE", "/v1/status/empty");
+            wait_for_value(LIMIT, "the end of the alert", "", || alert(&server));
+            assert!(server.term().success());
+        } else {
+            restore(&server, &["--yes"]).is(0, &[]);
+        }
+        server.restart();
+        assert_is_sure(&server);
+    }
+}
+
+#[test]
+fn only_an_older_token_of_a_library_raises_it_and_ten_minutes_end_it() {
+    let mut site = Site::start_with(&format!("{PROPERTIES}{ON}{QUICK}nacre.dns.namespaces=public"), &[]);
+    let token = site.user("app", "the-first-password", &[]);
+    assert_eq!(site.server.ask_for_token("app", "mistyped").status, 403);
+    refuse(&site.server, &token, LIBRARY);
+    site.manage("PUT", "/v1/auth/users?username=app&newPassword=the-second-password");
+    [&*token, "null", ""].into_iter().for_each(|token| refuse(&site.server, token, LIBRARY));
+    refuse(&site.server, FORGED, ("User-Agent", "curl/8"));
+    assert_is_sure(&site.server);
+
+    // The key stays the same, so only its date tells the token from one of the new store.
+    let (Some(soon), Some(late)) = (wrong_by(60), wrong_by(700)) else { return };
+    lose_disk(&mut site.server);
+    soon.iter().for_each(|(name, value)| site.server.set_variable(name, value));
+    site.server.restart();
+    refuse(&site.server, &token, LIBRARY);
+    wait_for_part(LIMIT, "applications have older tokens", || alert(&site.server));
+    site.server.term_and_restart();
+    assert_eq!(latest_answer(&site.server, "orders.nacos"), UNKNOWN);
+    late.iter().for_each(|(name, value)| site.server.set_variable(name, value));
+    site.server.term_and_restart();
+    wait_for_value(LIMIT, "the end of the alert", "", || alert(&site.server));
+    refuse(&site.server, FORGED, LIBRARY);
+    assert_is_sure(&site.server);
+}
+
+#[test]
+fn a_node_that_stores_nothing_is_never_empty() {
+    let properties = format!("{PROPERTIES}{ON}nacre.dns.namespaces=public\nnacre.store.durability=off");
+    let server = Server::configured(&[], &properties);
+    refuse(&server, FORGED, LIBRARY);
+    assert_is_sure(&server);
+}
+
+#[test]
+fn a_cluster_is_only_empty_if_all_its_members_have_lost_their_disks() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut trio = Trio::start(&format!("{ON}{QUICK}nacre.backup.dir={}\n", folder.path().display()));
+    publish_on_all(&trio, &[0, 1, 2], "one");
+    assert!(trio.servers[0].term().success());
+    lose_disk(&mut trio.servers[0]);
+    trio.start_again(&[0]);
+    let since = |server: &Server| {
+        let origin = fs::read(server.home().join("data/origin.json")).unwrap();
+        serde_json::from_slice::<Value>(&origin).unwrap()["emptySinceMs"].clone()
+    };
+    wait_for_value(LIMIT, "the age of the cluster", true, || since(&trio.servers[0]) == since(&trio.servers[1]));
+    trio.servers.iter().for_each(assert_is_sure);
+
+    trio.kill9(&[0, 1, 2]);
+    trio.servers.iter_mut().for_each(lose_disk);
+    trio.start_again(&[0, 1, 2]);
+    trio.servers.iter().for_each(|server| wait_for_part(LIMIT, "has older data", || alert(server)));
+    trio.servers[1].change("DELETE", "/v1/status/empty");
+    trio.servers.iter().for_each(|server| wait_for_value(LIMIT, "the end of the alert", "", || alert(server)));
+}
