@@ -50,6 +50,7 @@ WEIGHTS = {
     "interop dubbo-*": 1,
     "interop empty-node": 1,
     "interop java-*": 1,
+    "interop lost-disk": 1,
     "interop one-port": 1,
     "interop secrets": 1,
     "interop sentinel-*": 1,

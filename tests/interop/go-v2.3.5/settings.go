@@ -14,6 +14,9 @@ func settings(client *constant.ClientConfig, port uint64) vo.NacosClientParam {
 	if password := os.Getenv("NACRE_AUTH_ADMIN_PASSWORD"); password != "" {
 		client.Username, client.Password = "nacos", password
 	}
+	if user := os.Getenv("INTEROP_USER"); user != "" {
+		client.Username, client.Password = user, os.Getenv("INTEROP_PASSWORD")
+	}
 	if os.Getenv("INTEROP_ONE_PORT") != "" {
 		server.GrpcPort = port
 	}

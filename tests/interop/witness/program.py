@@ -11,7 +11,7 @@ from its standard input, one a line. The first word names a client. The program 
     two choose                                             one healthy instance or an error; in Go, Python and Java
 
 Clients have the default settings of their library, with which some ignore an empty list. Only the client with the name
-`accepts-empty` is set to accept one.
+`accepts-empty` is set to accept one, and in Java the client `ignores-empty` is set to ignore one.
 
 It prints one JSON object a line: for each command a list of instances (`{"hosts": [...]}`, empty if the command doesn't
 ask for one) or `{"error": "..."}`, and `{"notified": [...]}` when a subscriber gets a list. It ends when its input ends.

@@ -24,7 +24,8 @@ import java.util.Properties;
 /**
  * Real Nacos clients that carry out commands from standard input. See {@code tests/interop/witness/program.py}. The
  * additional command {@code listen} opens the port of an instance until the process ends. The variable
- * INTEROP_SERVER_HOST names the server's host, if that is not 127.0.0.1.
+ * INTEROP_SERVER_HOST names the server's host, if that is not 127.0.0.1. INTEROP_USER and INTEROP_PASSWORD replace the
+ * admin's login.
  */
 final class Clients {
     private static final ObjectMapper JSON = new ObjectMapper();
@@ -48,6 +49,11 @@ final class Clients {
             properties.setProperty(PropertyKeyConst.USERNAME, "nacos");
             properties.setProperty(PropertyKeyConst.PASSWORD, password);
         }
+        String user = System.getenv("INTEROP_USER");
+        if (user != null) {
+            properties.setProperty(PropertyKeyConst.USERNAME, user);
+            properties.setProperty(PropertyKeyConst.PASSWORD, System.getenv("INTEROP_PASSWORD"));
+        }
     }
 
     public static void main(String[] arguments) throws IOException {
@@ -66,7 +72,7 @@ final class Clients {
 
     private List<Instance> obey(String[] words) throws NacosException, IOException {
         if (!clients.containsKey(words[0])) {
-            clients.put(words[0], NamingFactory.createNamingService(properties));
+            clients.put(words[0], create(words[0]));
         }
         NamingService client = clients.get(words[0]);
         if (words.length > 2 && words[2].startsWith("[")) {
@@ -93,6 +99,15 @@ final class Clients {
                 return client.getAllInstances(service, group, false);
         }
         return Collections.emptyList();
+    }
+
+    private NamingService create(String name) throws NacosException {
+        Properties own = new Properties();
+        own.putAll(properties);
+        if (name.equals("ignores-empty")) {
+            own.setProperty("namingPushEmptyProtection", "true");
+        }
+        return NamingFactory.createNamingService(own);
     }
 
     /** Calls a method by its name, because the client 2.0.4 doesn't have it. */
