@@ -17,6 +17,7 @@
 //! The rounds run on a thread of their own, for which only a stop waits, and briefly. So a disk that hangs only makes the
 //! backup overdue. A node removes nothing but backups of its own `series`, and only after it has verified a later one.
 
+mod disk;
 mod round;
 mod schedule;
 mod search;

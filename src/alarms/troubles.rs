@@ -26,6 +26,8 @@ pub(crate) struct Finding {
     pub(crate) found: Option<String>,
     /// What the end of the trouble would say.
     pub(crate) end: &'static str,
+    /// Whether the condition can't come and go, so that its end needs no time to prove itself.
+    pub(crate) is_steady: bool,
 }
 
 pub(super) struct Troubles {
@@ -58,12 +60,14 @@ impl Troubles {
             let times = self.crashes.counted().count();
             format!("{}: the node has crashed or was killed {times} times in a row", node.address())
         });
-        Finding { name: "crashes", times: 0, found, end: "the node has stopped crashing" }
+        Finding { name: "crashes", times: 0, found, end: "the node has stopped crashing", is_steady: false }
     }
 
     pub(super) fn look(&mut self, node: &impl Node, journal: &Journal, grace_ms: u64) {
         let now_ms = node.awake_ms();
-        for Finding { name, times, found, end } in node.findings().into_iter().chain([self.find_crash_loop(node)]) {
+        for Finding { name, times, found, end, is_steady } in
+            node.findings().into_iter().chain([self.find_crash_loop(node)])
+        {
             let mut open = node.alarms().troubles.lock();
             if found.is_some() == open.contains_key(name) {
                 self.changed_ms.remove(name);
@@ -71,7 +75,7 @@ impl Troubles {
                 open.extend(found.map(|detail| (name.to_owned(), detail)));
                 continue;
             }
-            let wait_ms = if found.is_some() { grace_ms * times } else { grace_ms / 2 };
+            let wait_ms = if found.is_some() { grace_ms * times } else { grace_ms / 2 * u64::from(!is_steady) };
             if now_ms < *self.changed_ms.entry(name).or_insert(now_ms) + wait_ms {
                 continue;
             }

@@ -169,6 +169,7 @@ impl Node for App {
             name,
             times,
             found: condition(self),
+            is_steady: name == empty::ALERT,
             end: ending(self, name).detail(well),
         };
         TROUBLES.map(check).into()

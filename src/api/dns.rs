@@ -166,12 +166,12 @@ pub(crate) fn look_up(app: &App, _: &Admitted, name: &str, is_srv: bool) -> Foun
     if let Some(ip) = before(below, ADDRESS_LABEL).and_then(address_in) {
         return Found::Records(Arc::new(zone.records_of_addresses([ip])));
     }
+    let asked = Asked::new(app, &settings, below);
     let may_lack_services = || {
         empty::is_raised(app)
-            || namespaces(app, &settings).next().is_none()
+            || asked.namespaces.is_empty() && !namespaces(app, &settings).any(|id| faults::exists(app, id))
             || is_srv && app.clock.now_ms() < app.dns.unsure_until_ms.load(Ordering::Relaxed)
     };
-    let asked = Asked::new(app, &settings, below);
     let fits = asked.best_fits();
     match fits.as_slice() {
         [] => {

@@ -128,10 +128,11 @@ pub(super) fn trouble(app: &App) -> Option<String> {
     ))
 }
 
-/// Returns what this member tells its peers: since when it is empty, and whether it has the alert.
-pub(super) fn for_pulse(app: &App) -> (Option<u64>, bool) {
+/// Adds to a `pulse` what this member tells its peers of its beginning.
+pub(super) fn tell(app: &App, pulse: Pulse) -> Pulse {
     let origin = app.beginning.origin.lock();
-    (origin.empty_since_ms, evidence(&origin, date_ms()).is_some())
+    let seems_empty = evidence(&origin, date_ms()).is_some();
+    Pulse { empty_since_ms: origin.empty_since_ms, seems_empty, origin: origin.ids.clone(), ..pulse }
 }
 
 /// Ends the alert for good, also at the other members.
@@ -197,8 +198,10 @@ fn follow_cluster(app: &App) -> Vec<Option<Pulse>> {
     let mut origin = app.beginning.origin.lock();
     origin.cluster = Some(cluster);
     origin.is_copy |= is_copy;
-    origin.empty_since_ms =
-        pulses.iter().flatten().fold(origin.empty_since_ms, |ms, pulse| ms.min(pulse.empty_since_ms));
+    for pulse in pulses.iter().flatten() {
+        origin.empty_since_ms = origin.empty_since_ms.min(pulse.empty_since_ms);
+        origin.relate(&pulse.origin);
+    }
     pulses
 }
 

@@ -92,10 +92,7 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         None => app.consensus.as_ref().is_some_and(|group| !group.has_caught_up()),
         Some(trouble) => trouble == Trouble::Behind,
     };
-    let (empty_since_ms, seems_empty) = super::empty::for_pulse(app);
-    Pulse {
-        empty_since_ms,
-        seems_empty,
+    let pulse = Pulse {
         is_catching_up: is_behind && group.is_some(),
         is_unled: !super::current::is_led(app),
         trouble: app.own_unready(),
@@ -112,7 +109,9 @@ pub(crate) fn pulse(app: &App) -> Pulse {
         guarded: if lapse::is_newcomer(app) { None } else { Some(app.auth.guarded()) },
         cannot_store: app.commit.status().failure().is_some() || log_failure(app).is_some(),
         secret_keys: app.values.key_ids(),
-    }
+        ..Pulse::default()
+    };
+    super::empty::tell(app, pulse)
 }
 
 fn log_failure(app: &App) -> Option<Arc<str>> {

@@ -126,5 +126,9 @@ fn node_alerts(app: &App, admitted: &Admitted) -> Vec<NodeAlert> {
     if let Some(failure) = journal::condition(app).failure {
         open.insert("journal".into(), format!("the journal is kept in memory: {failure}"));
     }
+    // The journal has this as an event without an end.
+    if let Some(damage) = &app.console.restart.report.damage {
+        open.insert("store".into(), format!("the store was damaged: {damage}"));
+    }
     open.into_iter().map(|(name, detail)| NodeAlert { name, detail }).collect()
 }

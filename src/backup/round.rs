@@ -12,8 +12,9 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use super::disk::Disk;
 use super::schedule::{Round, interval_ms};
-use super::series::{Apart, Backup, Files, OtherSeries, Series, outdated};
+use super::series::{Backup, Files, OtherSeries, Series, outdated};
 use super::{Export, Options};
 use crate::os::files::{Identity, Space, uncache};
 use crate::os::mount::{self, Mount};
@@ -42,6 +43,8 @@ pub(super) struct Rounds<'a> {
     backups: Vec<Backup>,
     /// The file system of the folder at the last look.
     mount: Option<Mount>,
+    /// What the data folder has noted about that file system.
+    disk: Option<Disk>,
     /// The other series in the folder that have not grown during this run.
     idle: Vec<OtherSeries>,
     /// The number of the latest backup that each other series had when it was first seen, by its id.
@@ -60,6 +63,7 @@ impl<'a> Rounds<'a> {
             is_unsaved: false,
             backups: Vec::new(),
             mount: None,
+            disk: options.data_dir.as_deref().and_then(Disk::load),
             idle: Vec::new(),
             first_seen: HashMap::new(),
         }
@@ -200,14 +204,10 @@ impl<'a> Rounds<'a> {
         if mount != Mount::of(dir) || self.is_away(&mount, &files) {
             return Err(mount::away(dir));
         }
-        if self.is_missing(&mount, &files) {
+        if self.mount.is_none() && self.disk.as_ref().is_some_and(|disk| disk.is_missing(dir, &mount, &files)) {
             return Err(mount::away(dir) + ". If it is gone for good, set nacre.backup.dir to another path");
         }
-        let is_apart = self.options.data_dir.as_deref().is_some_and(|data| Mount::of(data) != mount);
-        let apart =
-            is_apart.then(|| Apart { dir: dir.display().to_string(), root: mount.root().display().to_string() });
-        let is_news = apart != self.series.apart;
-        self.mount = Some(mount);
+        self.mount = Some(mount.clone());
         DirBuilder::new().recursive(true).with_mode(0o700).create(dir).map_err(unusable)?;
         check_writable(dir).map_err(unusable)?;
         for name in files.keys() {
@@ -226,20 +226,17 @@ impl<'a> Rounds<'a> {
             self.backups.clear();
         }
         self.note_others(&files);
-        self.series.apart = apart;
-        if is_news {
-            self.save();
-        }
+        self.note_disk(&mount);
         Ok(())
     }
 
-    /// Whether the folder had a disk of its own in the last run, which nobody has mounted in this one. Nor has anybody
-    /// moved the backups to the `mount` on which the folder is now.
-    fn is_missing(&self, mount: &Mount, files: &Files) -> bool {
-        let is_gone = |Apart { dir, root }: &Apart| {
-            *dir == self.options.dir.display().to_string() && !mount.root().starts_with(root)
-        };
-        self.mount.is_none() && self.series.apart.as_ref().is_some_and(is_gone) && !self.series.is_among(files)
+    fn note_disk(&mut self, mount: &Mount) {
+        let Some(data_dir) = &self.options.data_dir else { return };
+        let disk = Disk::of(&self.options.dir, mount, self.series.id, data_dir);
+        // If the data folder can't be written, the next round tries again.
+        if disk != self.disk && Disk::save(disk.as_ref(), data_dir).is_ok() {
+            self.disk = disk;
+        }
     }
 
     /// Whether the folder is on another file system than at the last look, and the node's own are not among its `files`.

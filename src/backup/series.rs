@@ -48,7 +48,7 @@ pub(super) type Files = BTreeMap<String, u64>;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Series {
-    id: u64,
+    pub(super) id: u64,
     inode: u64,
     mark_changed: Option<(i64, i64)>,
     /// The number of the last backup that was begun, and the digest of its data. The first one has the number 1.
@@ -65,15 +65,6 @@ pub(super) struct Series {
     /// The earlier series of this data folder whose files were missing, the latest first.
     #[serde(default)]
     paused: Vec<Series>,
-    /// This is set if the folder for backups was on another file system than the data at the last look.
-    pub(super) apart: Option<Apart>,
-}
-
-/// The paths of a folder and of its mount point. The numbers of a file system change with a remount.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Apart {
-    pub(super) dir: String,
-    pub(super) root: String,
 }
 
 /// The backups in the folder that belong to one other series.
@@ -120,6 +111,10 @@ pub(super) fn parse_stem(file_name: &str) -> Option<(u64, Backup)> {
     parse(&format!("{}.jsonl", file_name.split('.').next()?))
 }
 
+pub(super) fn has_series(files: &Files, wanted: u64) -> bool {
+    files.keys().any(|name| parse_stem(name).is_some_and(|(id, _)| id == wanted))
+}
+
 /// Returns when the empty mark in the data folder was changed. No copy can keep that time, but a remount does.
 fn mark_changed(data_dir: &Path) -> Option<(i64, i64)> {
     change_time(&data_dir.join(BACKUP_MARK))
@@ -162,7 +157,7 @@ impl Series {
 
     /// Whether one of the `files` is a backup of this series, with any ending.
     pub(super) fn is_among(&self, files: &Files) -> bool {
-        files.keys().any(|name| parse_stem(name).is_some_and(|(id, _)| id == self.id))
+        has_series(files, self.id)
     }
 
     pub(super) fn has_paused_among(&self, files: &Files) -> bool {

@@ -4,7 +4,7 @@
 //! members it reaches itself. If a peer gives no answer but a third member reaches it, all messages to it go through
 //! that member. Neither Distro nor Raft notices the difference.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
@@ -54,6 +54,8 @@ pub(crate) struct Pulse {
     pub(crate) secret_keys: Box<[KeyId]>,
     /// When the oldest store of its cluster began, in Unix ms, if all began empty (`api::empty`).
     pub(crate) empty_since_ms: Option<u64>,
+    /// The ids of its store (`store::origin`).
+    pub(crate) origin: BTreeSet<String>,
     /// Whether it has the node alert `empty`.
     pub(crate) seems_empty: bool,
 }

@@ -93,10 +93,11 @@ impl Inner {
         let possible = latest.voters.len().saturating_sub(new).max(voting);
         (possible * 2 <= latest.voters.len() && new > 0 && !all().any(|one| one.is_led)).then(|| {
             format!(
-                "the cluster has no majority, because there is no Raft log on {}. To finish a restore, stop {} and run {EMPTY} \
-                 there. If disks were lost instead, run `nacre store go-on-alone` on one of these",
-                named(false),
-                named(true)
+                "the cluster has no majority, because there is no Raft log on {lacking}. If their disks were lost, run \
+                 `nacre store go-on-alone` on one of the members with data: {holders}. To finish a restore instead, stop \
+                 {holders} and run {EMPTY} there",
+                lacking = named(false),
+                holders = named(true)
             )
         })
     }

@@ -100,7 +100,7 @@ pub(super) fn finish(
 pub(super) fn note_origin(config: &Config, report: &RestoreReport) {
     let Some(dir) = data_dir(config) else { return };
     let is_alone = config.standalone && !has_raft_log(&dir);
-    if let Err(error) = Origin::begin(&dir, report.created.then(wall_now_ms), is_alone) {
+    if let Err(error) = Origin::begin(&dir, report, wall_now_ms(), is_alone) {
         tracing::warn!(%error, "the data folder can't note where its data come from");
     }
 }

@@ -1,8 +1,11 @@
 //! Notes where the data of a folder come from, in one object of JSON.
 //!
-//! A backup carries the id of its store, and a restore takes it over. So a restore can tell the backups of a node from
-//! those of others. The remaining fields belong to the node alert `empty`, and to the Raft group.
+//! Each store gets a random id. Members collect those of their peers, a backup carries them, and a restore takes them over.
+//! So a restore can tell the backups of a node or cluster from those of others.
+//!
+//! The remaining fields belong to the node alert `empty`, and to the Raft group.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::Path;
 
@@ -10,11 +13,17 @@ use serde::{Deserialize, Serialize};
 
 use super::datadir::DataDir;
 use super::datadir::layout::ORIGIN;
+use crate::model::restart::RestoreReport;
+
+/// Members that have this many ids only take more from a peer with which they share none.
+const MAX_IDS: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Origin {
-    pub(crate) id: String,
+    pub(crate) ids: BTreeSet<String>,
+    /// When a start has last found the store damaged, in Unix ms.
+    pub(crate) damaged_ms: Option<u64>,
     /// Whether this store has begun empty. Other files of its folder may then be those of a lost one.
     pub(crate) began_empty: bool,
     /// When the oldest store of this node or its cluster began, in Unix ms. It is `None` if one of them came with data,
@@ -39,9 +48,19 @@ pub(crate) enum Sign {
 }
 
 impl Origin {
-    /// Returns the origin of a store that has data. Without an `id`, it gets a new one.
-    pub(super) fn with_data(id: Option<String>) -> Self {
-        Self { id: id.unwrap_or_else(|| uuid::Uuid::new_v4().simple().to_string()), ..Self::default() }
+    /// Returns the origin of a store that has data. Without `ids`, it gets a new one.
+    pub(super) fn with_data(mut ids: BTreeSet<String>) -> Self {
+        if ids.is_empty() {
+            ids.insert(uuid::Uuid::new_v4().simple().to_string());
+        }
+        Self { ids, ..Self::default() }
+    }
+
+    /// Adds the `ids` of another member.
+    pub(crate) fn relate(&mut self, ids: &BTreeSet<String>) {
+        if self.ids.len() < MAX_IDS || self.ids.is_disjoint(ids) {
+            self.ids.extend(ids.iter().cloned());
+        }
     }
 
     pub(crate) fn read(dir: &Path) -> Option<Self> {
@@ -52,12 +71,16 @@ impl Origin {
         DataDir::at(dir).replace(ORIGIN, |file| file.write_all(&serde_json::to_vec(self)?))
     }
 
-    /// Brings the file up to date at a start. `created_ms` is the date of a store that is new. The data of a node that
-    /// runs without a Raft log are its own from now on.
-    pub(crate) fn begin(dir: &Path, created_ms: Option<u64>, is_alone: bool) -> io::Result<()> {
-        let stored = Self::read(dir).filter(|_| created_ms.is_none());
-        let new = || Self { began_empty: created_ms.is_some(), empty_since_ms: created_ms, ..Self::with_data(None) };
+    /// Brings the file up to date at a start. The data of a node that runs without a Raft log are its own from now on.
+    pub(crate) fn begin(dir: &Path, report: &RestoreReport, now_ms: u64, is_alone: bool) -> io::Result<()> {
+        let stored = Self::read(dir).filter(|_| !report.created);
+        let new = || Self { began_empty: report.created, ..Self::with_data(BTreeSet::new()) };
         let mut origin = stored.clone().unwrap_or_else(new);
+        origin.damaged_ms = report.damage.as_ref().map(|_| now_ms).or(origin.damaged_ms);
+        // Damage can take all rows too.
+        if report.created || report.damage.is_some() && report.rows == 0 {
+            origin.empty_since_ms = Some(now_ms);
+        }
         origin.cluster.take_if(|_| is_alone);
         if stored.as_ref() == Some(&origin) { Ok(()) } else { origin.write(dir) }
     }

@@ -54,10 +54,10 @@ impl Withdrawals {
         self.is_unsaved |= was_noted || stays;
     }
 
-    /// Takes over what a sound store has, which a tool may have changed.
+    /// Takes over what a sound store has, which a tool may have changed. A user that it lacks may be lost by damage.
     pub(crate) fn follow(&mut self, stored: impl Fn(&SettingKey) -> State) {
         for (key, noted) in self.noted.clone() {
-            self.note(&key, &noted, &stored(&key));
+            self.note(&key, &noted, &stored(&key).or(noted.clone()));
         }
     }
 

@@ -210,6 +210,8 @@ fn a_reload_does_not_leave_dns_without_a_namespace() {
     register_two(&server);
     server.reconfigure(&format!("{PROPERTIES}\n{ON}"));
     server.wait_for_output("finds no service until nacre.dns.namespaces is set");
+    server.reconfigure(&format!("{ON}nacre.dns.namespaces=pubilc"));
+    server.wait_for_output("DNS is set to serve pubilc, but no namespace has that id");
     assert_eq!((&*orders(address(&server)), server.fetch("/v1/status").status), ("127.0.0.2 127.0.0.3", 200));
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::disk_full::SmallDisk;
 use crate::requests::Requests;
 use crate::server::Server;
+use crate::store_tools::store;
 use crate::wait::wait_until;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -162,7 +163,12 @@ fn a_disk_for_backups_that_is_missing_at_a_start_is_away_until_the_path_changes(
     server.restart();
     point.mount(disk.path());
     wait_for_file(point.0.join("nacre"), "-000002.jsonl");
-    assert!(server.term().success() && point.unmount());
+    assert!(server.term().success());
+    store(&["restore", "--yes", "--home", server.home().to_str().unwrap()]).is(0, &[]);
+    assert!(point.unmount());
+    server.restart();
+    server.wait_for_text(LIMIT, "/v1/status", "is away");
+    assert!(server.term().success());
     server.configure(&properties("mnt/other"));
     server.restart();
     wait_for_file(point.0.join("other"), "-000001.jsonl");

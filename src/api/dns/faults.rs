@@ -1,5 +1,6 @@
 //! Finds the settings with which DNS serves nothing, or less than the operator has meant.
 
+use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::api::App;
@@ -21,7 +22,7 @@ pub(super) struct Faults {
 impl Faults {
     /// Judges the `dns` settings that are in effect beside those of `config`.
     pub(super) fn of(dns: &DnsSettings, config: &Config) -> Self {
-        let served = dns.served(config.auth.enabled).filter(|id| dns.is_enabled && *id != DEFAULT_NAMESPACE);
+        let served = dns.served(config.auth.enabled).filter(|_| dns.is_enabled);
         Self { uselessness: why_useless(dns, config), unseen: served.map(str::to_owned).collect() }
     }
 }
@@ -47,23 +48,33 @@ fn why_useless(dns: &DnsSettings, config: &Config) -> Option<String> {
 pub(crate) fn check_reload(app: &App, config: &Config) -> Result<()> {
     let (namespaces, networks) = (config.dns.namespaces.clone(), config.dns.networks.clone());
     let dns = DnsSettings { namespaces, networks, ..app.dns.settings.read().clone() };
-    let new = why_useless(&dns, config).filter(|_| app.dns.faults.lock().uselessness.is_none());
+    let is_unknown = |id: &str| !exists(app, id);
+    let mistyped = || {
+        let has_lists = super::namespaces(app, &app.dns.settings.read()).any(|id| app.registry.namespace(id).is_some());
+        let ids = Vec::from_iter(dns.served(config.auth.enabled));
+        (dns.is_enabled && has_lists && ids.iter().copied().all(is_unknown)).then(|| without_namespace(&ids))
+    };
+    let new = why_useless(&dns, config).or_else(mistyped).filter(|_| app.dns.faults.lock().uselessness.is_none());
     new.map_or(Ok(()), |why| Err(Error::Setup(why)))
+}
+
+pub(super) fn exists(app: &App, id: &str) -> bool {
+    let registry = &app.registry;
+    id == DEFAULT_NAMESPACE
+        || registry.namespace(id).is_some()
+        || registry.settings().namespace(id).is_some()
+        || registry.configurations().counts().contains_key(id)
+}
+
+fn without_namespace(ids: &[impl Display]) -> String {
+    format!("DNS is set to serve {}, but no namespace has that id", some_of(ids))
 }
 
 /// Returns the text of the node alert, if there is a reason for one.
 pub(in crate::api) fn trouble(app: &App) -> Option<String> {
-    let registry = &app.registry;
-    let exists = |id: &str| {
-        registry.namespace(id).is_some()
-            || registry.settings().namespace(id).is_some()
-            || registry.configurations().counts().contains_key(id)
-    };
     let has_data = app.obstacle().is_none() && app.consensus.as_ref().is_none_or(|group| group.has_caught_up());
     let mut faults = app.dns.faults.lock();
-    faults.unseen.retain(|id| !exists(id));
-    faults.uselessness.clone().or_else(|| {
-        let ids = some_of(Some(&faults.unseen).filter(|ids| has_data && !ids.is_empty())?);
-        Some(format!("DNS is set to serve {ids}, but no namespace has that id"))
-    })
+    faults.unseen.retain(|id| !exists(app, id));
+    let unseen = (has_data && !faults.unseen.is_empty()).then(|| without_namespace(&faults.unseen));
+    faults.uselessness.clone().or(unseen)
 }

@@ -158,16 +158,14 @@ fn effects(flags: &RestoreFlags, job: &Job<'_>, backup: &Candidate) -> Facts {
         }
         Accounts::Present => "the present ones stay; --accounts takes those of the backup".to_owned(),
         Accounts::Backup => format!("those of the backup, which are {age}; access that was withdrawn since is back"),
-        Accounts::BackupWithoutWithdrawn => {
-            format!(
-                "those of the backup, which are {age}, since the present ones are damaged; withdrawn access stays so"
-            )
-        }
+        Accounts::Completed => "the present ones stay, and those of the backup that damage has taken return".to_owned(),
     };
     let admins =
         found.added_admins.iter().map(|user| format!("the administrator {user} is added, because these have none"));
     let accounts = found.has_accounts.then_some(whose).into_iter().chain(found.differences).chain(admins);
-    let mut secrets = Vec::from_iter(found.older_secrets.iter().map(|key| format!("{key} goes back to an older text")));
+    let mut secrets = Vec::from_iter(
+        found.older_secrets.iter().map(|key| format!("{key} has changed since, and goes back to an older text")),
+    );
     // With --data-dir, these may not be the node's settings, so the line names them.
     if let Ok(config) = Config::of_home(flags.home.clone()) {
         let locked = backup.summary.secrets_without(&values::ids_of(&config.secret_keys.0));

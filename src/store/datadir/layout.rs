@@ -89,6 +89,7 @@ table! {
     MIGRATED            = "migrated.json",          "cli::migrate",               true,     false, Other;
     BACKUP_SERIES       = "backup-series",          "backup",                     false,    false, Other;
     BACKUP_MARK         = "backup-series.mark",     "backup",                     false,    false, Other;
+    BACKUP_DISK         = "backup-disk.json",       "backup",                     true,     false, Other;
     RESTORE_UNFINISHED  = "restore.unfinished",     "store::tools",               false,    false, Other;
     RESTORE_READY       = "restore.ready",          "store::tools",               false,    true,  Other;
     BEFORE_RESTORE      = "before-restore-*",       "store::tools",               false,    false, Other;

@@ -49,16 +49,14 @@ impl Side {
     }
 
     /// Reads the folder of `job`, and says whether its store is sound.
-    fn of_store(job: &Job<'_>) -> (Self, bool) {
-        let content =
-            read_where(job, |row| matches!(row, Row::Setting(..) | Row::Configuration(RecordKey::Value(_), _)));
-        let (mut side, origin) = (Self::default(), Origin::read(&job.dir));
+    fn of_store(job: &Job<'_>, origin: &Origin) -> (Self, bool) {
+        let is_wanted = |row: &Row| matches!(row, Row::Setting(..) | Row::Configuration(RecordKey::Value(_), _));
+        let (content, mut side) = (read_where(job, is_wanted), Self { marks: origin.ids.clone(), ..Self::default() });
         let is_sound = content.as_ref().is_ok_and(|content| content.found.damage.is_empty());
         content.into_iter().flat_map(|content| content.rows.0.into_values()).for_each(|row| side.take(row));
-        if origin.as_ref().is_none_or(|origin| !origin.began_empty) {
+        if !origin.began_empty {
             side.marks.extend(key_of(&job.dir).unwrap_or_default());
         }
-        side.marks.extend(origin.map(|origin| origin.id));
         (side, is_sound)
     }
 }
@@ -69,8 +67,8 @@ pub(crate) enum Accounts {
     Present,
     /// Those of the backup, because the user wants them, or because the folder has none of the backup's node.
     Backup,
-    /// Those of the backup without what has been withdrawn since, because the present ones are damaged.
-    BackupWithoutWithdrawn,
+    /// The present ones, and those of the backup that damage has taken since. Nobody has withdrawn these.
+    Completed,
 }
 
 /// What a restore would do to accounts and secrets.
@@ -82,25 +80,31 @@ pub(crate) struct Comparison {
     pub(crate) differences: Vec<String>,
     /// The administrators that are added, because the chosen accounts have none.
     pub(crate) added_admins: Vec<Arc<str>>,
-    /// The secrets that have been set since the backup.
+    /// The secrets that have been set or removed since the backup.
     pub(crate) older_secrets: Vec<ValueKey>,
     /// The rows of the chosen accounts.
     pub(super) rows: Vec<Row>,
     /// The key for tokens that goes with them, unless it is the backup's.
     pub(super) token_key: Option<String>,
+    /// The ids of the present store, if it is of the backup's node.
+    pub(super) ids: BTreeSet<String>,
 }
 
 impl Comparison {
     /// Compares a `backup` with the folder of `job`. With `wants_accounts`, those of the backup count in any case.
     pub(crate) fn new(job: &Job<'_>, backup: &Summary, wants_accounts: bool) -> Self {
-        let (backup, (present, is_sound)) = (&backup.side, Side::of_store(job));
+        let origin = Origin::read(&job.dir).unwrap_or_default();
+        let (present, is_sound) = Side::of_store(job, &origin);
+        let is_whole = is_sound && origin.damaged_ms <= backup.date_ms;
+        let backup = &backup.side;
         let is_same_node = !backup.marks.is_disjoint(&present.marks);
-        let (accounts, mut chosen, other) = match (is_same_node && !wants_accounts, is_sound) {
+        let (accounts, mut chosen, other) = match (is_same_node && !wants_accounts, is_whole) {
             (true, true) => (Accounts::Present, present.accounts.clone(), &backup.accounts),
-            (true, false) => (Accounts::BackupWithoutWithdrawn, backup.accounts.clone(), &present.accounts),
+            (true, false) => (Accounts::Completed, backup.accounts.clone(), &present.accounts),
             (false, _) => (Accounts::Backup, backup.accounts.clone(), &present.accounts),
         };
-        if accounts == Accounts::BackupWithoutWithdrawn {
+        if accounts == Accounts::Completed {
+            chosen.0.extend(present.accounts.0.clone());
             let repairs = Withdrawals::read(&job.dir).repairs(|key| chosen.setting(key));
             repairs.into_iter().for_each(|row| chosen.apply(row));
         }
@@ -112,16 +116,14 @@ impl Comparison {
                 chosen.apply(Row::Setting(key.clone(), other.setting(&key)));
             }
         }
-        let is_later = |key, old: &Arc<Value>| {
-            present
-                .secrets
-                .get(key)
-                .is_some_and(|now| now.version != old.version && now.modified.time_us > old.modified.time_us)
+        let is_later = |key, old: &Arc<Value>| match present.secrets.get(key) {
+            Some(now) => now.version != old.version && now.modified.time_us > old.modified.time_us,
+            None => is_same_node && is_whole,
         };
         Self {
             accounts,
             has_accounts: backup.accounts.len() + present.accounts.len() > 0,
-            differences: if is_same_node && is_sound {
+            differences: if is_same_node && is_whole {
                 differences(&backup.accounts, &present.accounts)
             } else {
                 Vec::new()
@@ -135,6 +137,7 @@ impl Comparison {
                 .collect(),
             rows: chosen.0.into_values().collect(),
             token_key: key_of(&job.dir).unwrap_or_default().filter(|_| accounts != Accounts::Backup),
+            ids: if is_same_node { origin.ids } else { BTreeSet::new() },
         }
     }
 }

@@ -43,9 +43,9 @@ struct Header {
     /// Why the export may lack changes that a cluster has acknowledged.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<String>,
-    /// The id of the store, see [`Origin`].
-    #[serde(skip_serializing_if = "Option::is_none")]
-    origin: Option<String>,
+    /// The ids of the store, see [`Origin`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    origin: BTreeSet<String>,
 }
 
 /// The fields that an import reads from the first line of an export. The other fields in that line are only for people.
@@ -54,12 +54,13 @@ struct Header {
 pub(super) struct HeaderRead {
     pub(super) nacre: String,
     pub(super) format: u32,
-    pub(super) time: Option<String>,
+    time: Option<String>,
     pub(super) last_alive_ms: Option<u64>,
     pub(super) rows: u64,
     pub(super) token_key: Option<String>,
     pub(super) behind: Option<String>,
-    pub(super) origin: Option<String>,
+    #[serde(default)]
+    pub(super) origin: BTreeSet<String>,
 }
 
 impl HeaderRead {
@@ -110,14 +111,14 @@ impl Export {
             kinds,
             token_key,
             behind,
-            origin: None,
+            origin: BTreeSet::new(),
         };
         Self { header, rows }
     }
 
     /// Names the store in the data folder `dir` as the one that the rows are from.
     pub(super) fn of_store_in(mut self, dir: Option<&Path>) -> Self {
-        self.header.origin = dir.and_then(Origin::read).map(|origin| origin.id);
+        self.header.origin = dir.and_then(Origin::read).unwrap_or_default().ids;
         self
     }
 

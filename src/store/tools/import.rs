@@ -87,7 +87,11 @@ pub(super) fn import_compared(job: &Job<'_>, file: &Path, comparison: Comparison
         let mut on_other_row = |row, ms| if RowKind::of(&row).is_of_accounts() { Ok(()) } else { on_row(row, ms) };
         let header = incoming::read(job, Some(file), &mut on_other_row)?;
         comparison.rows.into_iter().try_for_each(|row| on_row(row, None))?;
-        Ok(header.map(|header| HeaderRead { token_key: comparison.token_key.or(header.token_key.clone()), ..header }))
+        Ok(header.map(|mut header| {
+            header.token_key = comparison.token_key.or(header.token_key);
+            header.origin.extend(comparison.ids);
+            header
+        }))
     })
 }
 
@@ -196,7 +200,7 @@ impl Target {
 /// Returns the origin of the data in `dir` after an import. They no longer count as empty.
 fn origin_after(dir: &Path, is_merge: bool, header: Option<&HeaderRead>) -> Origin {
     let before = Origin::read(dir).filter(|_| is_merge).map(|before| Origin { empty_since_ms: None, ..before });
-    before.unwrap_or_else(|| Origin::with_data(header.and_then(|header| header.origin.clone())))
+    before.unwrap_or_else(|| Origin::with_data(header.map(|header| header.origin.clone()).unwrap_or_default()))
 }
 
 /// Leaves out the folder of the file, because every user may read the status of a node.

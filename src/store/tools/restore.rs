@@ -28,7 +28,8 @@ use crate::os::names;
 use crate::os::rights::WithMode;
 use crate::os::sync::sync_folder;
 use crate::store::datadir::layout::{
-    AUTHENTICATION, BEFORE_RESTORE, LOCK, LOGOUTS, Name, RESTORE_READY, RESTORE_UNFINISHED, TABLE,
+    AUTHENTICATION, BACKUP_DISK, BEFORE_RESTORE, LOCK, LOGOUTS, Name, RESTORE_READY, RESTORE_UNFINISHED, TABLE,
+    WITHDRAWN,
 };
 use crate::store::datadir::lock::Lock;
 use crate::store::datadir::{DataDir, free_name, utc};
@@ -36,8 +37,10 @@ use crate::store::{StoreError, restoration, wait_until_closed};
 
 const NEW: &str = "new";
 const OLD: &str = "old";
-/// These names stay in place. A restore must neither end the authentication nor revive a session of the console.
-const STAYING: [&Name; 6] = [LOCK, AUTHENTICATION, LOGOUTS, BEFORE_RESTORE, RESTORE_UNFINISHED, RESTORE_READY];
+/// These names stay in place. A restore must neither end the authentication nor revive a session or withdrawn access, and
+/// it changes nothing about the disk of the backups.
+const STAYING: [&Name; 8] =
+    [LOCK, AUTHENTICATION, LOGOUTS, WITHDRAWN, BACKUP_DISK, BEFORE_RESTORE, RESTORE_UNFINISHED, RESTORE_READY];
 
 /// A backup that is to be restored.
 #[derive(Clone, Copy)]

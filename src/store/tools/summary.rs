@@ -49,8 +49,10 @@ pub(crate) fn summarize(job: &Job<'_>, file: Option<&Path>) -> Result<Summary> {
     // A single node that was restored from a member's backup still has that member's position. Only the backups of real
     // members have the note `behind`.
     let date_ms = header.as_ref().and_then(|header| header.date_ms());
-    let (behind, marks) = header.map(|header| (header.behind, [header.origin, header.token_key])).unwrap_or_default();
-    side.marks.extend(marks.into_iter().flatten());
+    let behind = header.and_then(|header| {
+        side.marks.extend(header.origin.into_iter().chain(header.token_key));
+        header.behind
+    });
     let (position, broken) = (behind.as_ref().and(position), texts.broken().collect());
     Ok(Summary { date_ms, kinds, position, behind, broken, has_data, side })
 }

@@ -1,11 +1,11 @@
 //! Tests of member lists that are wrong, or that name the same machines in another way.
 
-use std::fs;
 use std::time::Duration;
 
 use super::trio::{Trio, group_of, states};
 use crate::requests::Requests;
 use crate::server::{Server, name_members, settled, write_members};
+use crate::store_tools::store;
 use crate::wait::{wait_for_ok, wait_for_part, wait_for_value};
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -114,7 +114,7 @@ fn a_node_that_starts_among_another_cluster_is_not_ready_and_says_how_to_join() 
     added.fetch(&format!("{READINESS}?lastResort=true")).expect_refusal(500, "another cluster");
 
     assert!(added.term().success());
-    fs::remove_dir_all(added.home().join("data/protocol/raft")).unwrap();
+    store(&["restore", "--empty", "--yes", "--home", added.home().to_str().unwrap()]).is(0, &[]);
     added.restart();
     settled(&all);
     assert_eq!(added.configuration("a").text(), "production");

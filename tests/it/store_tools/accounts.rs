@@ -1,6 +1,6 @@
 //! Tests of what a restore or damage does to accounts and secrets.
 
-use super::restores::{lose_disk, restore, text};
+use super::restores::{generations, lose_disk, restore};
 use super::*;
 use crate::auth::{PROPERTIES, Site};
 use crate::every_day::run;
@@ -74,8 +74,7 @@ fn a_store_that_began_empty_gets_the_accounts_of_the_backup() {
 fn damage_undoes_no_withdrawal_at_a_start_in_an_export_or_in_a_restore() {
     for way in ["start", "export", "restore"] {
         let (mut site, backup) = after_withdrawals();
-        let folders = fs::read_dir(site.server.home().join("data")).unwrap().map(|entry| entry.unwrap().path());
-        let file = folders.filter(|folder| text(folder).contains("/store-")).max().unwrap().join("db");
+        let file = generations(&site.server).max().unwrap().join("db");
         let bytes = fs::read(&file).unwrap();
         fs::write(&file, vec![0; bytes.len()]).unwrap();
         if way == "export" {
@@ -87,6 +86,30 @@ fn damage_undoes_no_withdrawal_at_a_start_in_an_export_or_in_a_restore() {
         }
         assert_eq!([access(&mut site), access(&mut site)], [WITHDRAWN; 2], "{way}");
     }
+}
+
+#[test]
+fn a_restore_brings_back_the_accounts_that_damage_has_taken_at_an_earlier_start() {
+    let (mut site, backup) = after_withdrawals();
+    generations(&site.server).for_each(|folder| fs::remove_dir_all(folder).unwrap());
+    assert_eq!([access(&mut site), access(&mut site)], [[false; 5]; 2]);
+    restore(&site.server, &["--yes", &backup]).is(0, &["that damage has taken"]);
+    assert_eq!(access(&mut site), WITHDRAWN);
+}
+
+#[test]
+fn every_member_knows_the_backup_of_the_node_from_which_its_cluster_has_grown() {
+    let (site, backup) = after_withdrawals();
+    let own = site.server.address();
+    let mut trio =
+        Trio::of([site.server, Server::prepared(&[], PROPERTIES), Server::prepared(&[], PROPERTIES)]).started();
+    let new = trio.servers.iter_mut().find(|server| server.address() != own).unwrap();
+    let ids = || {
+        serde_json::from_slice::<Value>(&fs::read(new.home().join("data/origin.json")).unwrap()).unwrap()["ids"].take()
+    };
+    wait_for_value(Duration::from_secs(60), "the ids of all stores", Some(3), || ids().as_array().map(Vec::len));
+    assert!(new.term().success());
+    restore(new, &["--yes", &backup]).is(0, &["the present ones stay", "the backup has the user leaver"]);
 }
 
 #[test]
@@ -115,7 +138,7 @@ fn the_plan_names_secrets_that_go_back_or_lack_their_key_and_a_missing_home_is_c
     transfer(&server, &["export"], &backup);
     run(&server, "values set db two --secret").is(0, &[]);
     assert!(server.term().success());
-    let plan = restore(&server, &["--yes", &backup]).is(0, &["public/db goes back to an older text"]).printed();
+    let plan = restore(&server, &["--yes", &backup]).is(0, &["public/db has changed since"]).printed();
     assert!(!plan.contains("mail") && !plan.contains("needs a key"), "{plan}");
 
     let (plain, linked) = (path(&server, "new/home"), path(&server, "link"));

@@ -63,7 +63,7 @@ fn only_a_start_that_serves_ends_a_downtime() {
 #[tokio::test(flavor = "multi_thread")]
 async fn just_after_a_restore_a_java_subscriber_keeps_its_list_until_an_instance_is_back() {
     let (mut server, port) = Server::with_grpc(&[], &with_limit(Duration::ZERO));
-    server.register("s", "127.0.0.9", 1, LASTING);
+    server.register("G@@s", "127.0.0.9", 1, LASTING);
     let backup = path(&server, "backup.jsonl");
     transfer(&server, &["export"], &backup);
     server.term_and_restart();
@@ -72,11 +72,11 @@ async fn just_after_a_restore_a_java_subscriber_keeps_its_list_until_an_instance
     super::restores::restore(&server, &["--yes", &backup]).is(0, &[]);
     server.restart();
     let mut java = Client::connect(port).await;
-    let request = json!({"namespace": "public", "groupName": "DEFAULT_GROUP", "serviceName": "s", "subscribe": true});
+    let request = json!({"namespace": "public", "groupName": "G", "serviceName": "s", "subscribe": true});
     let (kind, answer) = java.request("SubscribeServiceRequest", request).await;
     assert_eq!((&*kind, &answer["resultCode"]), ("SubscribeServiceResponse", &json!(500)));
     assert_eq!(java.subscribe("other").await, [""; 0]);
     assert_eq!(Client::connect_as(port, "Nacos-Java-Client:v2.4.3").await.subscribe("s").await, [""; 0]);
-    server.register("s", "127.0.0.9", 1, LASTING);
+    server.register("G@@s", "127.0.0.9", 1, LASTING);
     assert_eq!(java.subscribe("s").await.len(), 1);
 }

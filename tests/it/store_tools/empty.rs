@@ -1,7 +1,7 @@
 //! Tests of the node alert `empty`.
 
 use super::interims::DEFAULTS;
-use super::restores::{lose_disk, publish_on_all, restore, text};
+use super::restores::{generations, lose_disk, publish_on_all, restore, text};
 use super::*;
 use crate::auth::{FORGED, PROPERTIES, Site};
 use crate::clock::wrong_by;
@@ -9,14 +9,13 @@ use crate::dns::{ON, UNKNOWN, latest_answer};
 use crate::wait::wait_for_part;
 
 const LIMIT: Duration = Duration::from_secs(60);
-/// With this, an alert ends within a second.
-const QUICK: &str = "nacre.journal.outage-ms=1000\n";
 const LIBRARY: (&str, &str) = ("User-Agent", "Nacos-Java-Client:v1.4.8");
+/// The server identity, which a node without logins passes over.
+const IDENTITY: (&str, &str) = ("conformance-identity", "conformance-value");
 const LIST: &str = "/v1/ns/instance/list?serviceName=orders";
 
-/// Returns the text of the alert. The header is the server identity, which a node without logins passes over.
 fn alert(server: &Server) -> String {
-    let status = server.ask_with("GET", "/v1/status", &[("conformance-identity", "conformance-value")]).json();
+    let status = server.ask_with("GET", "/v1/status", &[IDENTITY]).json();
     let found = status["nodeAlerts"].as_array().unwrap().iter().find(|alert| alert["name"] == "empty");
     found.map_or("", |alert| alert["detail"].as_str().unwrap()).to_owned()
 }
@@ -33,7 +32,7 @@ fn refuse(server: &Server, token: &str, agent: (&str, &str)) {
 
 #[test]
 fn an_older_backup_raises_it_until_a_restore_or_a_dismissal() {
-    let mut server = Server::configured(&[], &format!("{DEFAULTS}{ON}{QUICK}"));
+    let mut server = Server::configured(&[], &format!("{DEFAULTS}{ON}"));
     server.publish("orders", "one");
     server.term_and_restart();
     assert_is_sure(&server);
@@ -62,7 +61,7 @@ fn an_older_backup_raises_it_until_a_restore_or_a_dismissal() {
 
 #[test]
 fn only_an_older_token_of_a_library_raises_it_and_ten_minutes_end_it() {
-    let mut site = Site::start_with(&format!("{PROPERTIES}{ON}{QUICK}nacre.dns.namespaces=public"), &[]);
+    let mut site = Site::start_with(&format!("{PROPERTIES}{ON}nacre.dns.namespaces=public"), &[]);
     let token = site.user("app", "the-first-password", &[]);
     assert_eq!(site.server.ask_for_token("app", "mistyped").status, 403);
     refuse(&site.server, &token, LIBRARY);
@@ -82,9 +81,22 @@ fn only_an_older_token_of_a_library_raises_it_and_ten_minutes_end_it() {
     assert_eq!(latest_answer(&site.server, "orders.nacos"), UNKNOWN);
     late.iter().for_each(|(name, value)| site.server.set_variable(name, value));
     site.server.term_and_restart();
-    wait_for_value(LIMIT, "the end of the alert", "", || alert(&site.server));
+    let troubles = || site.server.ask_with("GET", "/v1/journal?kind=trouble", &[IDENTITY]).text();
+    wait_for_part(LIMIT, "no longer seems to have lost its data", troubles);
     refuse(&site.server, FORGED, LIBRARY);
     assert_is_sure(&site.server);
+}
+
+#[test]
+fn damage_that_takes_all_rows_counts_as_an_empty_store() {
+    let mut server = Server::configured(&[], &format!("{DEFAULTS}{ON}"));
+    server.publish("orders", "one");
+    assert!(server.term().success());
+    generations(&server).for_each(|folder| fs::remove_dir_all(folder).unwrap());
+    server.restart();
+    wait_for_part(LIMIT, "has older data", || alert(&server));
+    assert_eq!(latest_answer(&server, "orders.nacos"), UNKNOWN);
+    assert!(server.fetch("/v1/status").text().contains(r#""name":"store""#));
 }
 
 #[test]
@@ -98,7 +110,7 @@ fn a_node_that_stores_nothing_is_never_empty() {
 #[test]
 fn a_cluster_is_only_empty_if_all_its_members_have_lost_their_disks() {
     let folder = tempfile::tempdir().unwrap();
-    let mut trio = Trio::start(&format!("{ON}{QUICK}nacre.backup.dir={}\n", folder.path().display()));
+    let mut trio = Trio::start(&format!("{ON}nacre.backup.dir={}\n", folder.path().display()));
     publish_on_all(&trio, &[0, 1, 2], "one");
     assert!(trio.servers[0].term().success());
     lose_disk(&mut trio.servers[0]);

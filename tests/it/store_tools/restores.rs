@@ -30,6 +30,11 @@ pub(super) fn lose_disk(server: &mut Server) {
     fs::remove_dir_all(server.home().join("data")).expect("the data folder goes");
 }
 
+pub(super) fn generations(server: &Server) -> impl Iterator<Item = PathBuf> {
+    let all = fs::read_dir(server.home().join("data")).expect("a folder").map(|entry| entry.expect("an entry").path());
+    all.filter(|path| text(path).contains("/store-"))
+}
+
 /// Publishes each content and stops the node, which writes a backup. Returns all backups of the home folder.
 fn save(server: &mut Server, contents: &[&str]) -> Vec<PathBuf> {
     for content in contents {
