@@ -28,6 +28,7 @@
 
 mod addresses;
 mod agreed;
+mod capacity;
 mod census;
 mod change;
 mod cluster;
@@ -64,6 +65,7 @@ pub(crate) mod unchecked;
 mod unlisted;
 
 pub(crate) use addresses::{AddressCounts, Placed};
+pub(crate) use capacity::fitting_capacity;
 pub(crate) use census::Counts;
 pub(crate) use change::Before;
 pub use change::Change;
@@ -111,18 +113,6 @@ use leases::Leases;
 use rows::Table;
 use spellings::Spellings;
 use unlisted::Peers;
-
-/// Hash tables with a smaller capacity than this never shrink, because that would save hardly any memory.
-const MIN_CAPACITY: usize = 128;
-
-/// Returns the capacity to which a hash table should shrink after a removal that has left `len` entries.
-///
-/// Hash tables don't shrink by themselves, and shrinking moves every entry. So a table shrinks only when seven of eight
-/// places are free, and then it keeps room for twice its entries. This way, removals stay cheap on average, and a table
-/// whose size goes up and down a little is left alone.
-pub(crate) fn fitting_capacity(len: usize, capacity: usize) -> usize {
-    if capacity >= MIN_CAPACITY && len <= capacity / 8 { len * 2 } else { capacity }
-}
 
 /// Everything that is registered on this node, and the settings that operators have made.
 #[derive(Default)]

@@ -48,7 +48,6 @@ mod decoded;
 mod error;
 mod format1;
 mod options;
-pub(crate) mod origin;
 pub(crate) mod raft_log;
 mod report;
 mod restoration;

@@ -28,7 +28,7 @@ use crate::error::{Error, Result};
 use crate::model::Durability;
 use crate::os::task::{erased, spawn_blocking};
 use crate::settings::Config;
-use crate::store::origin::{Origin, Sign};
+use crate::store::datadir::origin::{Origin, Sign};
 
 pub(super) const ALERT: &str = "empty";
 /// For how many ms a store is young, and a sign counts.

@@ -41,11 +41,6 @@ pub(crate) struct Shared {
     locked_out: rights::LockedOut,
 }
 
-/// Returns the ids of the keys that the settings have.
-pub(crate) fn ids_of(keys: &[Vec<u8>]) -> Vec<KeyId> {
-    Keys::new(keys).ids().collect()
-}
-
 impl Shared {
     /// Also lets the restored `table` fill its texts.
     pub(super) fn new(keys: &[Vec<u8>], table: &Configurations) -> Self {

@@ -73,7 +73,7 @@ pub(super) fn command(flags: &MigrateFlags) -> ExitCode {
 /// Copies the server that `flags` name into the data folder of `config`. `progress` is that of [`Job`].
 ///
 /// # Errors
-/// [`Error::Input`](crate::error::Error::Input) for a wrong URL. Other errors say that the server can't be read, or
+/// [`Error::Input`] for a wrong URL. Other errors say that the server can't be read, or
 /// that the folder can't take the data.
 pub(crate) fn run(
     flags: &MigrateFlags,

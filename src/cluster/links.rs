@@ -54,7 +54,7 @@ pub(crate) struct Pulse {
     pub(crate) secret_keys: Box<[KeyId]>,
     /// When the oldest store of its cluster began, in Unix ms, if all began empty (`api::empty`).
     pub(crate) empty_since_ms: Option<u64>,
-    /// The ids of its store (`store::origin`).
+    /// The ids of its store (`store::datadir::origin`).
     pub(crate) origin: BTreeSet<String>,
     /// Whether it has the node alert `empty`.
     pub(crate) seems_empty: bool,

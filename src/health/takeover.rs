@@ -154,6 +154,7 @@ impl Takeovers {
                 if is_heard(placed) || left == 0 || !post(presume) {
                     return true;
                 }
+                service.note_displaced();
                 later.done.insert(index);
                 left -= 1;
                 tracing::warn!(

@@ -25,7 +25,7 @@ use crate::os::clock::wall_now_ms;
 use crate::os::task::erased;
 use crate::settings::{Config, RaftSettings};
 use crate::store::RestoreReport;
-use crate::store::origin::Origin;
+use crate::store::datadir::origin::Origin;
 
 /// Limits for sending one Raft message to another member. The sender often gives up earlier, because Raft has shorter
 /// limits of its own.

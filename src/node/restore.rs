@@ -17,7 +17,7 @@ use crate::push::Push;
 use crate::registry::Registry;
 use crate::settings::flags::StartFlags;
 use crate::settings::{Config, JournalSettings};
-use crate::store::origin::Origin;
+use crate::store::datadir::origin::Origin;
 use crate::store::tools::has_raft_log;
 use crate::store::{Options, RestoreReport};
 

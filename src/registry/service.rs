@@ -76,8 +76,8 @@ pub struct Service {
     equal_version: AtomicU64,
     /// Whether the latest report from the owner of the service named clients whose heartbeats are late.
     has_late: AtomicBool,
-    /// Whether an instance has left whose client was heard in this run.
-    has_lost_heard: AtomicBool,
+    /// Whether an instance that was heard in this run has left, or one has lost its port to another service.
+    is_known: AtomicBool,
     /// The hash of `key`. Nodes send this number instead of the key when they compare their services.
     number: u64,
     lists: RwLock<Lists>,
@@ -155,7 +155,7 @@ impl Service {
             equal_ms: AtomicU64::new(0),
             equal_version: AtomicU64::new(0),
             has_late: AtomicBool::new(false),
-            has_lost_heard: AtomicBool::new(false),
+            is_known: AtomicBool::new(false),
             lists: RwLock::default(),
         }
     }
@@ -429,7 +429,13 @@ impl Service {
 
     /// Whether the service has had an instance whose client was known to be alive in this run.
     pub(crate) fn has_been_heard(&self) -> bool {
-        self.any(|slot| self.heard_ms(slot) > 0) || self.has_lost_heard.load(Ordering::Relaxed)
+        self.any(|slot| self.heard_ms(slot) > 0) || self.is_known.load(Ordering::Relaxed)
+    }
+
+    /// Notes that another service has taken the port of a restored instance. Callers must not keep that one, so the service
+    /// counts as heard.
+    pub(crate) fn note_displaced(&self) {
+        self.is_known.store(true, Ordering::Relaxed);
     }
 
     /// Whether restored instances are kept from callers until their clients are back, and none has been yet.

@@ -19,6 +19,7 @@ pub(super) mod fence;
 mod generations;
 pub(crate) mod layout;
 pub(super) mod lock;
+pub(crate) mod origin;
 pub(super) mod tail;
 #[cfg(test)]
 mod tests;

@@ -229,6 +229,15 @@ fn instances_that_wait_for_their_clients_after_a_long_downtime_give_no_empty_ans
 }
 
 #[test]
+fn a_restored_instance_whose_port_another_service_has_taken_gives_an_empty_answer() {
+    let mut server = Server::configured(&[], ON);
+    server.register(ORDERS, "127.0.0.2", 80, LASTING);
+    server.term_and_restart();
+    server.register("DEFAULT_GROUP@@cart", "127.0.0.2", 80, LASTING);
+    wait_for_value(PATIENCE, "an empty answer", "", || latest_answer(&server, "orders.nacos"));
+}
+
+#[test]
 fn unread_answers_hold_up_no_other_address_and_arrive_whole() {
     if lacks_loopback_network() {
         return;

@@ -33,6 +33,9 @@ before that release.
                       `backups`. In `interrupted`, a restore of the latest one was killed while it moved the old files
                       aside. This needs strace.
 
+From 0.9.0 on, emptied.tar.gz has the `data` of a node that had lost its disk and then deleted a user, and the `backups`
+of the lost store. `--unreleased PROGRAM --emptied` writes only this archive. It needs /dev/shm as a second disk.
+
 A token is valid for ten years and the history of configurations is kept for a hundred, which is the most that a node
 allows. All keys and passwords exist only for tests.
 """
@@ -45,6 +48,7 @@ import re
 import shutil
 import subprocess
 import tarfile
+import tempfile
 import time
 from pathlib import Path
 
@@ -289,6 +293,37 @@ def make_restored(release, program):
         pack(release, "restored", folder, ".")
 
 
+def make_emptied(release, program):
+    properties = f"nacos.core.auth.enabled=true\nnacre.auth.admin.password={content.ADMIN_PASSWORD}\n"
+    with (
+        tempfile.TemporaryDirectory(dir="/dev/shm") as backups,
+        temporary_nodes(PORTS[:1], f"{properties}nacre.backup.dir={backups}") as nodes,
+    ):
+        [node] = nodes
+        start(nodes, program)
+        eventually(log_in, nodes)
+        node.call("POST", "cs/configs", dataId="orders", group="G", content="lost")
+        node.stop()
+        folder = node.home / "archive"
+        shutil.copytree(backups, folder / "backups")
+        shutil.rmtree(node.data)
+        old_token, node.token = node.token, None
+        node.spawn(program)
+        eventually(node.call, "GET", "console/health/readiness")
+        with contextlib.suppress(Failure):
+            node.call("GET", "ns/instance/list", serviceName="orders", accessToken=old_token)
+        eventually(log_in, nodes)
+        eventually(lambda: that("has older data" in node.call("GET", "status"), "there is no alert"))
+        node.call("POST", "auth/users", username="leaver", password=content.ADMIN_PASSWORD)
+        node.stop()
+        start(nodes, program)
+        node.call("DELETE", "auth/users", username="leaver")
+        node.stop()
+        shutil.copytree(node.data, folder / "data")
+        (folder / "application.properties").write_text(properties)
+        pack(release, "emptied", folder, ".")
+
+
 def pack_story(release, name, node, properties, expected):
     """Packs the folder of a single node, without recorded answers."""
     folder = node.home / "archive"
@@ -302,6 +337,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--unreleased", type=Path, metavar="PROGRAM")
     parser.add_argument("--name", help="the folder for --unreleased, if the level has grown since its first data")
+    parser.add_argument("--emptied", action="store_true", help="write only emptied.tar.gz")
     arguments = parser.parse_args()
     if program := arguments.unreleased:
         program = program.resolve()
@@ -310,6 +346,10 @@ def main():
     else:
         release = releases()[-1]
         program = release.program()
+    if release.level >= 7:
+        make_emptied(release, program)
+    if arguments.emptied:
+        return
     with outsiders.directory() as (of_directory, replace_eve):
         properties = of_directory + (f"nacre.secrets.key={SECRETS_KEY}\n" if release.level >= 6 else "")
         for name in ("stopped", "killed", "cluster"):

@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::Key;
 use crate::model::plural::first_of;
 use crate::push::listeners::{Identity, Listener};
-use crate::store::origin::Sign;
+use crate::store::datadir::origin::Sign;
 
 /// The name of the node alert. Its text names keys of all namespaces.
 pub(crate) const ALERT: &str = "unknown-configurations";

@@ -8,7 +8,7 @@ use aws_lc_rs::hmac;
 
 use crate::error::{Error, Result};
 use crate::model::configuration::Piece;
-use crate::model::configuration::value::{KeyId, Sealed, ValueKey};
+use crate::model::configuration::value::{KeyId, Sealed, ValueKey, key_id};
 
 /// The keys of this node. The first one encrypts.
 pub(super) struct Keys(Vec<(KeyId, LessSafeKey)>);
@@ -17,9 +17,8 @@ impl Keys {
     pub(super) fn new(configured: &[Vec<u8>]) -> Self {
         let derive = |bytes: &Vec<u8>| {
             let key = hmac::Key::new(hmac::HMAC_SHA256, bytes);
-            let id = *hmac::sign(&key, b"nacre secrets id").as_ref().first_chunk()?;
             let cipher = UnboundKey::new(&AES_256_GCM, hmac::sign(&key, b"nacre secrets cipher").as_ref()).ok()?;
-            Some((KeyId::from(id), LessSafeKey::new(cipher)))
+            Some((key_id(bytes)?, LessSafeKey::new(cipher)))
         };
         Self(configured.iter().filter_map(derive).collect())
     }

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::values;
 use crate::backup::{Candidate, Found, search};
 use crate::cli::{terminal, time};
 use crate::error::{Error, Result, one_line};
+use crate::model::configuration::value::key_id;
 use crate::model::kind::RowKind;
 use crate::model::plural::some_of;
 use crate::os::clock::wall_now_ms;
@@ -168,7 +168,8 @@ fn effects(flags: &RestoreFlags, job: &Job<'_>, backup: &Candidate) -> Facts {
     );
     // With --data-dir, these may not be the node's settings, so the line names them.
     if let Ok(config) = Config::of_home(flags.home.clone()) {
-        let locked = backup.summary.secrets_without(&values::ids_of(&config.secret_keys.0));
+        let keys = Vec::from_iter(config.secret_keys.0.iter().filter_map(|key| key_id(key)));
+        let locked = backup.summary.secrets_without(&keys);
         secrets.extend(
             locked.iter().map(|key| format!("{key} needs a key that the settings in {} lack", config.home.display())),
         );

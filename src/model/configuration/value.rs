@@ -6,6 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use aws_lc_rs::hmac;
 use serde::{Deserialize, Serialize};
 
 use super::{Key, Piece, Signature};
@@ -93,6 +94,12 @@ pub(crate) struct Sealed {
 
 /// Tells the keys of secrets apart, and says nothing about their bytes.
 pub(crate) type KeyId = super::text::Digest<8>;
+
+/// Returns the id of the key that a setting has in these `bytes`.
+pub(crate) fn key_id(bytes: &[u8]) -> Option<KeyId> {
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, bytes), b"nacre secrets id");
+    tag.as_ref().first_chunk().copied().map(KeyId::from)
+}
 
 impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

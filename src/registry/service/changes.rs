@@ -175,7 +175,7 @@ impl Service {
         let entry = state.slots.find_entry(hash_slot(&wanted), |slot| Arc::ptr_eq(slot, &wanted)).ok()?;
         entry.remove();
         if self.heard_ms(&wanted) > 0 {
-            self.has_lost_heard.store(true, Ordering::Relaxed);
+            self.is_known.store(true, Ordering::Relaxed);
         }
         wanted.with(|before| state.numbers.note(key.ephemeral, Some(before), None));
         let capacity = fitting_capacity(state.slots.len(), state.slots.capacity());

@@ -72,7 +72,7 @@ table! {
     AUTHENTICATION      = "authentication",         "api::accounts::lapse",       true,     false, Other;
     LOGOUTS             = "logouts.json",           "api::accounts::logouts",     true,     false, Other;
     WITHDRAWN           = "withdrawn.json",         "store::withdrawals",         true,     false, Other;
-    ORIGIN              = "origin.json",            "store::origin",              true,     false, Other;
+    ORIGIN              = "origin.json",            "store::datadir::origin",     true,     false, Other;
     NEW_PASSWORD        = "new-password*",          "node::new_password",         false,    false, Other;
     RAFT_LOG            = raft!(""),                "store::raft_log",            false,    true,  Data;
     SNAPSHOT            = "snapshot",               "store::raft_log",            true,     false, Other;

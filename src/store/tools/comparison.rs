@@ -18,7 +18,7 @@ use crate::model::configuration::{Record, RecordKey};
 use crate::model::kind::RowKind;
 use crate::model::settings::{Setting, SettingKey};
 use crate::model::{Row, RowKey};
-use crate::store::origin::Origin;
+use crate::store::datadir::origin::Origin;
 use crate::store::withdrawals::Withdrawals;
 
 /// What is compared of a backup or a store.
@@ -104,7 +104,8 @@ impl Comparison {
             (false, _) => (Accounts::Backup, backup.accounts.clone(), &present.accounts),
         };
         if accounts == Accounts::Completed {
-            chosen.0.extend(present.accounts.0.clone());
+            // A start after the damage may have created the first administrator anew.
+            chosen.0.extend(present.accounts.0.clone().into_iter().filter(|(_, row)| !row.is_of_first_admin()));
             let repairs = Withdrawals::read(&job.dir).repairs(|key| chosen.setting(key));
             repairs.into_iter().for_each(|row| chosen.apply(row));
         }

@@ -19,7 +19,7 @@ use super::line::Line;
 use crate::model::kind::RowKind;
 use crate::model::{HealthChecker, Instance, Row};
 use crate::store::codec;
-use crate::store::origin::Origin;
+use crate::store::datadir::origin::Origin;
 
 /// Lines are passed on as soon as they have this many bytes together.
 const CHUNK_BYTES: usize = 64 << 10;

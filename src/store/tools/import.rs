@@ -18,7 +18,7 @@ use crate::model::restart::{MAX_DOWNTIME_MS, Restoration, RestoreAction};
 use crate::os::clock::wall_now_ms;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::{LOCK, TOKEN_KEY};
-use crate::store::origin::Origin;
+use crate::store::datadir::origin::Origin;
 use crate::store::wal::{self, Wal};
 use crate::store::{codec, format1, restoration, token_key, upgrade};
 

@@ -100,6 +100,27 @@ fn damage_that_takes_all_rows_counts_as_an_empty_store() {
 }
 
 #[test]
+fn the_stored_notes_of_an_emptied_node_still_count() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/upgrade/data/level-7/emptied.tar.gz");
+    let mut server = Server::prepared(&[], &format!("{PROPERTIES}nacre.backup.dir=mnt"));
+    let home = server.home();
+    succeed(Command::new("tar").args(["-xzf", archive, "-C"]).arg(&home));
+    // The noted disk gets a path of this test, and damage takes the deletion of the user.
+    let file = home.join("data/backup-disk.json");
+    let mut disk: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    (disk["dir"], disk["mountPoint"]) = (path(&server, "mnt").into(), path(&server, "mnt").into());
+    fs::write(&file, disk.to_string()).unwrap();
+    fs::remove_dir_all(generations(&server).max().unwrap()).unwrap();
+    server.restart();
+    wait_for_part(LIMIT, "-000001.jsonl has older data", || alert(&server));
+    wait_for_part(LIMIT, "is away", || server.ask_with("GET", "/v1/status", &[IDENTITY]).text());
+    let logins = ["nacos", "leaver"].map(|user| server.ask_for_token(user, "correct-horse-battery").status);
+    assert_eq!(logins, [200, 403]);
+    assert!(server.term().success());
+    restore(&server, &["--yes", &path(&server, "backups")]).is(0, &["those of the backup, which are"]);
+}
+
+#[test]
 fn a_node_that_stores_nothing_is_never_empty() {
     let properties = format!("{PROPERTIES}{ON}nacre.dns.namespaces=public\nnacre.store.durability=off");
     let server = Server::configured(&[], &properties);

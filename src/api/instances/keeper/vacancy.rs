@@ -58,6 +58,7 @@ impl Keeper {
             }
             if vacancy.due_ms.map_or_else(|| !tenants.is_empty() && is_taken(key), |due_ms| now_ms >= due_ms) {
                 vacancy.due_ms = Some(now_ms + AGAIN_MS);
+                registry.find_service(&key.service).iter().for_each(|service| service.note_displaced());
                 let last_beat_ms = slot.last_beat_ms();
                 let presume = Command::Presume { key: key.clone(), last_beat_ms, cause: Presumption::Restored };
                 tasks.push(Task::Run(presume.into()));

@@ -11,8 +11,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::datadir::DataDir;
-use super::datadir::layout::ORIGIN;
+use super::DataDir;
+use super::layout::ORIGIN;
 use crate::model::restart::RestoreReport;
 
 /// Members that have this many ids only take more from a peer with which they share none.
@@ -49,7 +49,7 @@ pub(crate) enum Sign {
 
 impl Origin {
     /// Returns the origin of a store that has data. Without `ids`, it gets a new one.
-    pub(super) fn with_data(mut ids: BTreeSet<String>) -> Self {
+    pub(in crate::store) fn with_data(mut ids: BTreeSet<String>) -> Self {
         if ids.is_empty() {
             ids.insert(uuid::Uuid::new_v4().simple().to_string());
         }
