@@ -86,7 +86,7 @@ fn evidence(origin: &Origin, now_ms: u64) -> Option<String> {
     })
 }
 
-/// Returns since when the node is empty, if the signs of clients count now.
+/// Returns since when the node is empty, if the signs of clients count now. They never do in a kit, whose node has a roll.
 fn open_since_ms(app: &App, origin: &Origin, now_ms: u64) -> Option<u64> {
     let since_ms = origin.empty_since_ms?;
     let may_count = app.beginning.can_judge.load(Relaxed) && !origin.is_copy && app.roll.get().is_none();

@@ -204,6 +204,7 @@ impl<'a> Rounds<'a> {
         if mount != Mount::of(dir) || self.is_away(&mount, &files) {
             return Err(mount::away(dir));
         }
+        // Until this run has seen the folder, only the note of an earlier run shows that its disk is away.
         if self.mount.is_none() && self.disk.as_ref().is_some_and(|disk| disk.is_missing(dir, &mount, &files)) {
             return Err(mount::away(dir) + ". If it is gone for good, set nacre.backup.dir to another path");
         }

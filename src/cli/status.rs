@@ -109,7 +109,7 @@ fn maintenance(one: &Maintenance) -> String {
 
 fn member(Member { address, state, leader, is_self, reason }: &Member) -> String {
     let roles = [(*leader, ", leader"), (*is_self, ", this node")].map(|(has, role)| if has { role } else { "" });
-    // The state has the reason of this node.
+    // The line `State` already says why this node is not ready.
     let unready =
         reason.as_ref().map(|why| if *is_self { ", not ready".to_owned() } else { format!(", not ready: {why}") });
     format!("{address} {state}{}{}", roles.concat(), unready.unwrap_or_default())

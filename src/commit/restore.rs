@@ -4,7 +4,8 @@
 //! 1. **Replay the log.** A [`Loader`] applies its rows to the empty registry.
 //! 2. **Set the clock.** Every new stamp must be later than the stored ones, even if the system clock was set back.
 //! 3. **Decide the health** of the ephemeral instances, which the log doesn't have (see [`health`]).
-//! 4. **Record damage**, so that later starts still know that something may be missing. Withdrawn [`access`] stays so.
+//! 4. **Record damage**, so that later starts still know that something may be missing.
+//!    Access that the damage has brought back is withdrawn again (see [`access`]).
 //! 5. **Open a new generation** of the log. If that fails, the node serves what it has read, and tries again later.
 //!
 //! The timers and the journal need every instance, but no first answer needs them. So they get the restored data

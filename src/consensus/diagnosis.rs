@@ -89,7 +89,7 @@ impl Inner {
         };
         let voting = all().filter(|one| latest.voters.contains(&one.id)).count();
         let new = all().filter(|one| one.last.is_none() && !latest.voters.contains(&one.id)).count();
-        // With the voters that don't answer, a majority is still possible unless others have taken their places.
+        // A silent voter may return. But each node without a log has probably replaced one, which is then gone for good.
         let possible = latest.voters.len().saturating_sub(new).max(voting);
         (possible * 2 <= latest.voters.len() && new > 0 && !all().any(|one| one.is_led)).then(|| {
             format!(

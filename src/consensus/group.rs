@@ -99,7 +99,7 @@ fn founder<'a>(listed: &[String], statuses: &'a BTreeMap<String, GroupStatus>) -
         return None;
     }
     // Choose the member with the most rows. Among equals, choose the first address in alphabetical order. All members
-    // must come to the same result, so a number only counts if all tell it.
+    // must come to the same result, so `own_rows` only counts if every member reports it.
     let all_tell = statuses.values().all(|one| one.own_rows.is_some());
     let first =
         statuses.iter().max_by_key(|(address, one)| (one.own_rows.filter(|_| all_tell), one.rows, Reverse(*address)));

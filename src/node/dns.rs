@@ -35,7 +35,7 @@ impl DnsSockets {
             listener::bind_with_udp(config.dns.bind.or(config.bind), config.dns.port).map_err(|error| {
                 Error::Setup(format!("{error}; {PORT_KEY} sets another port for DNS, and mDNS often has 5353"))
             })?;
-        // Without this bound, the system only takes more memory.
+        // If this fails, the system keeps more unread answers, and nothing else changes.
         let _ = tcp.set_send_buffer_size(QUEUE_BYTES);
         Ok(Self { udp, tcp, max_connections })
     }

@@ -53,7 +53,8 @@ fn is_content(md5: &str) -> bool {
     !md5.is_empty() && md5 != MD5_OF_NOTHING
 }
 
-/// Returns the MD5s that those listeners of a key have which `is_meant` chooses.
+/// Returns the MD5s under a key of the listeners that `is_meant` chooses. They are copied, so that no listener stays locked
+/// while the registry is asked about them.
 fn md5s(app: &App, key: &Key, is_meant: impl Fn(&Identity) -> bool) -> Vec<String> {
     let all = app.push.listeners().describe(key, |identity, md5| is_meant(identity).then(|| md5.to_owned()));
     all.into_iter().flatten().collect()

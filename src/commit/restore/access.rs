@@ -1,5 +1,6 @@
 //! Keeps the [`Withdrawals`] of a node up to date, and repeats them at a start that finds damage.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::Start;
@@ -21,7 +22,8 @@ pub(in crate::commit) struct AccessNotes {
 impl AccessNotes {
     /// Notes what a batch withdraws or grants. Call this before it is applied.
     pub(in crate::commit) fn precede(&mut self, batch: &Batch, stored: &Stored, registry: &Registry) {
-        let mut earlier = std::collections::BTreeMap::new();
+        // A batch can change one key twice, and the registry has none of its rows yet.
+        let mut earlier = BTreeMap::new();
         for step in batch.accepted_steps(stored).filter(|_| self.dir.is_some()) {
             if let Step::Row { row: Row::Setting(key, new), .. } = step {
                 let old = earlier.insert(key, new).map_or_else(|| registry.settings().get(key), Clone::clone);

@@ -77,9 +77,9 @@ impl Origin {
         let new = || Self { began_empty: report.created, ..Self::with_data(BTreeSet::new()) };
         let mut origin = stored.clone().unwrap_or_else(new);
         origin.damaged_ms = report.damage.as_ref().map(|_| now_ms).or(origin.damaged_ms);
-        // Damage can take all rows too.
+        // Damage can take all rows too. Evidence from before that was about another loss.
         if report.created || report.damage.is_some() && report.rows == 0 {
-            origin.empty_since_ms = Some(now_ms);
+            origin = Self { empty_since_ms: Some(now_ms), older_backup: None, sign: None, ..origin };
         }
         origin.cluster.take_if(|_| is_alone);
         if stored.as_ref() == Some(&origin) { Ok(()) } else { origin.write(dir) }

@@ -3,7 +3,7 @@
 //! A restore undoes a mistake or a loss, but must not let anybody in again whose access was withdrawn since. So the present
 //! accounts stay if they are readable, and are those of the backup's node or cluster. That shows by a common *mark*, which is
 //! a random text that only related data can share: the id of a store, the number of a member, a generated key for tokens, or
-//! the salted hash of a password. The first administrator's hash is none, because it follows from the settings.
+//! the salted hash of a password. The first administrator's hash is no mark, because equal settings can give an equal one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
