@@ -25,6 +25,7 @@ mod time;
 mod usage;
 pub(crate) mod user;
 mod values;
+mod wait;
 mod whereabouts;
 
 use std::io;

@@ -472,8 +472,10 @@ impl Row {
         match self {
             Row::Instance(_, Some(instance)) if instance.needs_layers() => format::LAYERS,
             // An earlier release would give applications the references.
-            Row::Configuration(_, Some(record)) if record.content().is_some_and(|one| one.has_references()) => {
-                format::VALUES
+            Row::Configuration(_, Some(record))
+                if let Some(level) = record.content().and_then(|one| one.level_of_references()) =>
+            {
+                level
             }
             // An earlier release would roll such an entry back for all clients. It does know those of beta texts.
             Row::Configuration(_, Some(configuration::Record::History(entry)))

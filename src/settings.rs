@@ -77,6 +77,7 @@ pub(crate) use members::{parse as parse_members, read_file as read_members};
 pub(crate) use metrics::MetricsSettings;
 use outside::OutsideSettings;
 pub use properties::read_password;
+pub(crate) use secrets::KeyFile;
 use sources::Sources;
 pub(crate) use sources::{Setting, Source};
 pub(crate) use template::write_template;
@@ -146,6 +147,7 @@ pub struct Config {
     pub(crate) configurations: ConfigurationSettings,
     /// The keys of the secrets among the values. The first one encrypts.
     pub(crate) secret_keys: Secret<Vec<Vec<u8>>>,
+    pub(crate) key_file: KeyFile,
     pub(crate) journal: JournalSettings,
     /// Where notifications go. The address of a webhook is often its password too.
     pub(crate) notify: Secret<NotifySettings>,
@@ -218,7 +220,7 @@ impl Config {
         let expected = if standalone && named_by != NamedBy::Nobody { cluster::expected_by(&sources) } else { None };
         warn_of_expectations(&mut sources, expected, server.function_mode);
         let data_dir = data_dir(&mut sources, &home, &server.data_dir)?;
-        let secret_keys = secrets::read(&mut sources, &home, &data_dir, &backup.dir)?;
+        let (secret_keys, key_file) = secrets::read(&mut sources, &home, &data_dir, &backup.dir)?;
         let (auth, guards) = AuthSettings::read(&mut sources, &data_dir)?;
         let outside = OutsideSettings::read(&mut sources, &home)?;
         let log = LogSettings::read(&mut sources, &home)?;
@@ -258,6 +260,7 @@ impl Config {
             waits,
             configurations,
             secret_keys,
+            key_file,
             journal,
             notify,
             backup,

@@ -8,7 +8,7 @@ use super::admit::callers;
 use super::configurations::unknown;
 use super::fitness::Trouble;
 use super::survey::{self, Question};
-use super::values::{rights, troubles};
+use super::values::{hazards, rights, troubles};
 use super::{App, backups, dns, empty};
 use crate::alarms::incidents::Sight;
 use crate::alarms::notifications::{Progress, Token};
@@ -32,7 +32,7 @@ const QUOTA_PERCENT: usize = 90;
 type Condition = fn(&App) -> Option<String>;
 
 /// The name of each trouble, how many times as long as an outage it has to last, its all-clear, and its condition.
-const TROUBLES: [(&str, u64, &str, Condition); 21] = [
+const TROUBLES: [(&str, u64, &str, Condition); 22] = [
     (empty::ALERT, 0, "the node no longer seems to have lost its data", |app| {
         Some(of_node(app, &empty::trouble(app)?))
     }),
@@ -74,6 +74,7 @@ const TROUBLES: [(&str, u64, &str, Condition); 21] = [
         Some(of_node(app, &unknown::trouble(app)?))
     }),
     (troubles::UNFILLED, 0, "all configurations have their values again", troubles::unfilled),
+    (troubles::MISREAD, 0, "applications read all values exactly again", hazards::trouble),
     (troubles::KEY, 0, "the node has the keys of all secrets again", |app| {
         Some(of_node(app, &troubles::lacking_key(app.registry.configurations())?))
     }),

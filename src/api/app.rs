@@ -185,7 +185,7 @@ impl App {
         let unsure_until_ms = dns::unsure_until_ms(&parts.console.restart, parts.clock.now_ms());
         let exposes = |name| config.metrics.exposes(name);
         Self {
-            values: super::values::Shared::new(&config.secret_keys.0, parts.registry.configurations()),
+            values: super::values::Shared::new(config, parts.registry.configurations()),
             registry: parts.registry,
             commit: parts.commit,
             clock: parts.clock,

@@ -27,6 +27,7 @@ pub(crate) mod preload;
 mod preview;
 pub(crate) mod prune;
 pub(crate) mod publish;
+pub(super) mod refusals;
 mod removals;
 pub(crate) mod rollback;
 pub(crate) mod search;
@@ -51,7 +52,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::variant::Reader;
 use crate::model::configuration::{Configuration, Key, Revision};
 use crate::net::work_queue::{WorkQueue, spare_threads};
-use crate::registry::Usage;
+use crate::registry::{Usage, Visible};
 use crate::settings::ConfigurationSettings;
 use crate::telemetry::daily::DailyCounter;
 use texts::Delivery;
@@ -76,6 +77,7 @@ pub(crate) struct Shared {
     /// Whether the node is waiting for the texts of `--preload`.
     awaits_preload: AtomicBool,
     claims: unknown::Claims,
+    refused: refusals::Refused,
     unpacked: texts::Unpacked,
     workers: WorkQueue,
 }
@@ -92,6 +94,7 @@ impl Shared {
             importing: Mutex::default(),
             awaits_preload: AtomicBool::new(false),
             claims: unknown::Claims::default(),
+            refused: refusals::Refused::default(),
             unpacked: texts::Unpacked::default(),
             workers: WorkQueue::new(spare_threads(), MAX_WAITING, "too many large texts at once, try again later"),
         }
@@ -185,17 +188,19 @@ pub(crate) fn read(
     reader: impl Fn() -> Reader,
 ) -> Result<Option<Delivery>> {
     let table = app.registry.configurations();
-    let found = find(app, admitted, key, || match tag {
-        None => table.visible(key, &reader),
-        Some(_) => table
-            .visible(key, || Reader::with_tag(reader().address, tag))
-            .filter(|one| one.source().content.variant().is_some()),
-    })?;
+    let reader = || if tag.is_some() { Reader::with_tag(reader().address, tag) } else { reader() };
+    let note_denial = |error: &Error| {
+        if matches!(error, Error::Denied(_)) {
+            refusals::note(app, admitted, asker, key, reader());
+        }
+    };
+    let is_meant = |found: &Visible| tag.is_none() || found.source().content.variant().is_some();
+    let found = find(app, admitted, key, || table.visible(key, reader).filter(is_meant)).inspect_err(note_denial)?;
     if found.is_none() && tag.is_none() {
         unknown::check_read(app, key, own)?;
     }
     note_read(app, admitted, asker, key, found.is_some());
-    found.map(|found| Delivery::of(app, admitted, key, found)).transpose()
+    found.map(|found| Delivery::of(app, admitted, key, found)).transpose().inspect_err(note_denial)
 }
 
 #[inline]

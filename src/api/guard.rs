@@ -50,7 +50,9 @@ impl Guard {
 pub(super) fn refusal(unmet: &[Expect], given: &[Expect]) -> Error {
     let Some(first) = unmet.first() else { return Refusal::Overtaken.about("the same data") };
     match first {
-        Expect::Value(..) | Expect::Uses(..) if !given.contains(first) => Refusal::OutdatedValues.about(""),
+        Expect::Value(..) | Expect::Uses(..) | Expect::Previous(..) if !given.contains(first) => {
+            Refusal::OutdatedValues.about("")
+        }
         _ if !given.contains(first) => Refusal::Overtaken.about(&subject(first)),
         Expect::Md5(..) => Refusal::Conflict.about(""),
         Expect::Value(key, 0) => Error::Input(format!("nothing was changed, because the value {key} exists already")),
@@ -67,7 +69,7 @@ fn subject(expect: &Expect) -> String {
         Expect::Version(key, _) | Expect::Current(key, _) | Expect::Traits(key, _) | Expect::Md5(key, ..) => {
             key.to_string()
         }
-        Expect::Value(key, _) | Expect::Uses(key, _) => key.to_string(),
+        Expect::Value(key, _) | Expect::Uses(key, _) | Expect::Previous(key, _) => key.to_string(),
         Expect::Service(key) | Expect::NoPersistent(key) | Expect::Spare(key, _) => key.name.to_string(),
         Expect::Cluster(key, _) | Expect::Hosts(key, _) => key.service.name.to_string(),
         Expect::Instance(key, _) => key.service.name.to_string(),

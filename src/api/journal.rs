@@ -9,7 +9,7 @@ use super::namespaces::Sight;
 use super::{Admitted, App};
 use crate::api::accounts::directory::grantees;
 use crate::api::values;
-use crate::api::values::troubles::{KEY, LOCKED_OUT, UNFILLED};
+use crate::api::values::troubles::{KEY, LOCKED_OUT, MISREAD, UNFILLED};
 use crate::auth::access::{Access, Action, LOGGED_IN, Names, READ, READ_ACCOUNTS};
 use crate::commit::date_ms;
 use crate::error::{Error, Result};
@@ -35,7 +35,7 @@ pub(super) fn may_see(app: &App, admitted: &Admitted, subject: &Subject) -> bool
         Kind::Trouble if subject.name == grantees::ALERT => READ_ACCOUNTS,
         Kind::Namespace => return Sight::of(app, admitted).has(&subject.namespace),
         Kind::Value => return values::rights::may_know(app, admitted, &subject.namespace, &subject.name),
-        Kind::Trouble if [unknown::ALERT, UNFILLED, KEY, LOCKED_OUT].contains(&&*subject.name) => {
+        Kind::Trouble if [unknown::ALERT, UNFILLED, MISREAD, KEY, LOCKED_OUT].contains(&&*subject.name) => {
             return Sight::of(app, admitted).has_all();
         }
         Kind::Switch | Kind::Node | Kind::Trouble => LOGGED_IN,

@@ -126,6 +126,7 @@ pub(crate) async fn publish(app: &App, text: Text) -> Result<()> {
         address: ADDRESS,
         named_user: Some(AUTHOR.into()),
         checks: publish::Checks::All,
+        goes_back: false,
         seen: None,
     };
     let publication = Publication { key, text: text.content, kind, details: Metadata::default() };

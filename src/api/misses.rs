@@ -1,7 +1,8 @@
-//! The use case of misses. Their rules are in `alarms::misses`.
+//! The use case of misses. Their rules are in `alarms::misses`, and for refused reads in `configurations::refusals`.
 
 use std::sync::Arc;
 
+use super::configurations::refusals;
 use super::journal::{self, Filter};
 use super::{Admitted, App};
 pub(crate) use crate::alarms::misses::Asker;
@@ -15,6 +16,9 @@ pub(crate) fn current(app: &Arc<App>, admitted: &Admitted) -> Result<Vec<Entry>>
     let from_ms = Some(date_ms().saturating_sub(DAY_MS));
     let filter = Filter { kinds: vec![Kind::Miss], from_ms, size: 50, ..Filter::default() };
     let mut entries = journal::entries(app, admitted, filter)?.entries;
-    entries.retain(|entry| is_still_true(&app.registry, entry));
+    let refused = refusals::current(app);
+    let is_refused =
+        |entry: &Entry| refused.iter().any(|(_, one)| one.subject == entry.subject && one.detail == entry.detail);
+    entries.retain(|entry| is_still_true(&app.registry, entry) || is_refused(entry));
     Ok(entries)
 }

@@ -13,7 +13,7 @@ use crate::model::journal::{Kind, Subject};
 use crate::model::release;
 use crate::model::status::ServerStatus;
 use crate::registry::{self, Found, Service};
-use crate::wire::inventory::{Backups, Counts, Incident, Member, NodeAlert, Start, Status};
+use crate::wire::inventory::{Backups, Counts, Incident, Member, NodeAlert, RefusedLookup, Start, Status};
 use crate::wire::member::state_word;
 
 /// Returns the status. Its counts, incidents and maintenances are those that the caller may read, in one `namespace` or
@@ -38,7 +38,22 @@ pub(crate) fn of(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Sta
             unsaved_for_ms: timer.unsaved_for_ms(),
         }),
         last_restore: backups::last_restore(app),
+        refused_lookups: refused_lookups(app, admitted, namespace),
     }
+}
+
+fn refused_lookups(app: &App, admitted: &Admitted, namespace: Option<&str>) -> Vec<RefusedLookup> {
+    let mut all = configurations::refusals::current(app);
+    all.retain(|(key, _)| {
+        namespace.is_none_or(|id| id == key.namespace()) && configurations::may(app, admitted, Action::Read, key)
+    });
+    all.into_iter()
+        .map(|(key, entry)| RefusedLookup {
+            configuration: key.to_string(),
+            time_ms: entry.time_ms,
+            detail: entry.detail,
+        })
+        .collect()
 }
 
 /// Returns why valid changes would fail, for a cause that leaves the node ready because it still serves its clients.

@@ -13,20 +13,26 @@
 pub(crate) mod browse;
 pub(crate) mod change;
 pub(super) mod check;
+pub(super) mod hazards;
+pub(crate) mod key_changes;
 mod keys;
+pub(super) mod outlook;
+pub(crate) mod reseal;
 pub(super) mod rights;
 pub(super) mod troubles;
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::RwLock;
 
 use super::App;
 use crate::error::Result;
 use crate::model::configuration::reference::{Flaw, Template};
 use crate::model::configuration::value::{KeyId, SHARED, Sealed, ValueKey};
-use crate::model::configuration::{Key, Kind};
+use crate::model::configuration::{Content, Key};
 use crate::registry::{Configurations, Filler, Used};
+use crate::settings::{Config, KeyFile};
 use crate::wire::references::{self, Filling};
 use crate::wire::syntax;
 use crate::wire::values::check_name;
@@ -34,32 +40,51 @@ use keys::Keys;
 
 /// What the use cases of values share.
 pub(crate) struct Shared {
-    keys: Arc<Keys>,
+    keys: Mutex<Arc<Keys>>,
+    /// This stays locked while the keys change.
+    key_file: Mutex<KeyFile>,
     /// A change of a value takes this alone, and publications with references share it. So a slow check is not
     /// wasted by a change through the same node.
     turn: RwLock<()>,
     locked_out: rights::LockedOut,
+    audit: Arc<hazards::Audit>,
 }
 
 impl Shared {
     /// Also lets the restored `table` fill its texts.
-    pub(super) fn new(keys: &[Vec<u8>], table: &Configurations) -> Self {
-        let keys = Arc::new(Keys::new(keys));
-        table.begin_filling(keys.clone());
+    pub(super) fn new(config: &Config, table: &Configurations) -> Self {
+        let keys = Arc::new(Keys::new(&config.secret_keys.0));
+        table.fill_with(keys.clone());
         if let Some(lack) = troubles::lacking_key(table) {
             tracing::warn!("{lack}");
         }
-        Self { keys, turn: RwLock::default(), locked_out: rights::LockedOut::default() }
+        Self {
+            keys: Mutex::new(keys),
+            key_file: Mutex::new(config.key_file.clone()),
+            turn: RwLock::default(),
+            locked_out: rights::LockedOut::default(),
+            audit: Arc::default(),
+        }
+    }
+
+    fn keys(&self) -> Arc<Keys> {
+        self.keys.lock().clone()
     }
 
     pub(super) fn key_ids(&self) -> Box<[KeyId]> {
-        self.keys.ids().collect()
+        self.keys().ids().collect()
     }
 }
 
+/// Finds the references in the `source` of `content`. It has none unless it is marked.
+fn template_of(key: &Key, content: &Content, source: &str) -> Result<Template, Flaw> {
+    let Some(level) = content.level_of_references() else { return Ok(Template::default()) };
+    references::read(syntax::language(content.kind, key.data_id()), level, source)
+}
+
 impl Filler for Keys {
-    fn read(&self, key: &Key, kind: Kind, source: &str) -> Result<Template, Flaw> {
-        references::read(syntax::language(kind, key.data_id()), source)
+    fn read(&self, key: &Key, content: &Content, source: &str) -> Result<Template, Flaw> {
+        template_of(key, content, source)
     }
 
     fn fill(&self, template: &Template, source: &str, used: &Used) -> Result<String, Flaw> {

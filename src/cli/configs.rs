@@ -13,11 +13,11 @@ mod pull;
 mod screen;
 mod server;
 mod sources;
-mod wait;
 
 use serde_json::json;
 
 use crate::cli::configs::flags::{ChangeFlags, ConfigsCommand, ConfigsFlags, WaitFlags};
+use crate::cli::wait::Watch;
 use crate::error::{Error, Refusal, Result};
 use crate::model::DEFAULT_NAMESPACE;
 use crate::model::plural::counted;
@@ -27,7 +27,6 @@ use crate::wire::change_set::{Action, Listed, Options, Origin, Plan, Request};
 use crate::wire::source::{Choice, Source};
 use screen::Screen;
 use server::Server;
-use wait::Watch;
 
 /// How many configurations of a namespace `list` names. The answer has their content too, so it could be large.
 const NAMES_SHOWN: usize = 20;
@@ -160,6 +159,14 @@ fn apply(
     })
 }
 
+/// Returns the keys that `plan` changes. If there are none, an earlier run may have given up its wait, so all keys count.
+fn watched_keys(plan: &Plan) -> Vec<String> {
+    let watched = plan.entries.iter().filter(|entry| entry.action != Action::Unchanged || plan.changes_nothing());
+    let mut keys: Vec<String> = watched.map(|entry| entry.name()).collect();
+    keys.dedup();
+    keys
+}
+
 /// Shows a plan, asks, and lets `send` make its changes. That returns the number of the change set, if it knows one.
 fn carry_out(
     server: &Server,
@@ -181,7 +188,8 @@ fn carry_out(
         screen.result(plan, false, json!({}));
         return Ok(Verdict::Bad);
     }
-    let watch = wait.wait.then(|| Watch::begin(server, &plan)).transpose()?;
+    let audience = |keys: &[String]| server.audience(keys);
+    let watch = wait.wait.then(|| Watch::begin(&audience, watched_keys(&plan))).transpose()?;
     if changes {
         match send(&plan) {
             Ok(change_set) => plan.change_set = change_set,

@@ -39,6 +39,14 @@ pub(crate) struct ServerFlags {
 }
 
 impl ServerFlags {
+    /// Returns the flag `--home`, for a command that works on the files of a node.
+    pub(super) fn local_home(&self) -> Result<Option<PathBuf>> {
+        if self.server.is_some() {
+            return Err(Error::Input("this command works on the node's own machine; use --home, not --server".into()));
+        }
+        Ok(self.home.clone())
+    }
+
     pub(super) fn url(&self) -> Result<String> {
         whereabouts::url(self.server.as_deref(), self.home.as_deref())
     }

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::model::plural::counted;
 use crate::model::restart::Restoration;
 use crate::model::verdict::Verdict;
-use crate::wire::inventory::{Backups, Incident, Maintenance, Member, Start, Status};
+use crate::wire::inventory::{Backups, Incident, Maintenance, Member, RefusedLookup, Start, Status};
 
 /// Text below the help of this command.
 pub(super) const HELP: &str = "\
@@ -89,6 +89,7 @@ fn text(place: &str, status: &Status) -> String {
         ("Backups", or("none", status.backups.iter().map(backups).collect())),
         ("Incidents", or("none", first(&status.incidents, incident))),
         ("Maintenances", or("none", first(&status.maintenances, maintenance))),
+        ("Failed lookups", first(&status.refused_lookups, refused)),
         ("Node alerts", or("none", alerts)),
     ])
 }
@@ -100,6 +101,10 @@ fn first<T>(all: &[T], line: fn(&T) -> String) -> Vec<String> {
         lines.push(format!("and {} more, which --json lists", all.len() - MAX_LINES));
     }
     lines
+}
+
+fn refused(RefusedLookup { configuration, time_ms, detail }: &RefusedLookup) -> String {
+    format!("{configuration} at {}: {detail}", terminal::time(*time_ms))
 }
 
 fn maintenance(one: &Maintenance) -> String {

@@ -103,8 +103,8 @@ pub(crate) enum StoreCommand {
         file: Option<PathBuf>,
         /// Import into a store that already has data
         ///
-        /// An imported entry replaces the stored entry with the same name. Replaced content stays in the history. The
-        /// ephemeral instances of an old backup are skipped.
+        /// An imported entry replaces the stored entry with the same name. Replaced content stays in the history. Values
+        /// and secrets are only added where they are missing. The ephemeral instances of an old backup are skipped.
         #[arg(long)]
         merge: bool,
     },

@@ -1,20 +1,23 @@
-//! Carries out `nacre values`, which sets, lists, removes and reseals the values that configurations refer to.
+//! Carries out `nacre values`, which manages the values that configurations refer to, and the key of the secrets among them.
 
-use std::io::{self, IsTerminal as _};
+mod key;
+mod text;
 
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::configs::flags::WaitFlags;
 use super::remote::{self, Remote, ServerFlags, target};
 use super::terminal;
+use super::wait::{self, Watch};
 use crate::client::Reply;
 use crate::client::endpoint::Fault;
 use crate::client::namespaces::Namespaces;
 use crate::error::{Error, Result};
-use crate::model::configuration::value::{MAX_VALUE_BYTES, SHARED};
+use crate::model::DEFAULT_NAMESPACE;
+use crate::model::configuration::value::SHARED;
 use crate::model::plural::counted;
 use crate::model::verdict::Verdict;
-use crate::model::{DEFAULT_NAMESPACE, encoding};
 use crate::wire::json;
 use crate::wire::values::{Listed, MASK, Resealed, Set, Setting, State, check_name};
 
@@ -25,11 +28,16 @@ A configuration refers to a value as ${nacre.value.NAME}. Applications get the v
 
 Examples:
   nacre values set db-host db.prod.example -n prod   set a plain value
+  nacre values key                                   make the key for secrets, in the node's home directory
   nacre values set db-password --secret -n prod      ask for a secret, or read standard input
   nacre values set region eu-west --shared           set a value for all namespaces
+  nacre values undo db-password -n prod              bring the previous text back
   nacre values list -n prod                          list values, also the missing ones
 
-Exit codes: 0 on success, 1 if there is no value to remove or a secret can't be resealed, 2 for an error.";
+Exit codes:
+  0  success
+  1  there is no value to remove; a secret can't be resealed; listeners stay behind after --wait
+  2  an error";
 
 /// Flags of `nacre values`.
 #[derive(Debug, clap::Args)]
@@ -52,18 +60,16 @@ pub(super) struct ValuesFlags {
 #[derive(Debug, clap::Subcommand)]
 enum ValuesCommand {
     /// Set a value, and send it to the applications that use it
-    Set {
-        /// Name of the value: letters, digits, -, _ and .
+    Set(SetFlags),
+    /// Bring back the previous text of a value, also after its removal
+    Undo {
+        /// Name of the value
         name: String,
-        /// Text of the value [default: standard input, without blanks before line ends, and without the last line ends]
-        #[arg(allow_negative_numbers = true)]
-        text: Option<String>,
-        /// Encrypt the value, and never show it
-        #[arg(long)]
-        secret: bool,
-        /// Set a secret even if a listening application may not read it
+        /// Bring back a secret even if a listening application may not read it
         #[arg(long)]
         force: bool,
+        #[command(flatten)]
+        wait: WaitFlags,
     },
     /// List the values of a namespace, with the configurations that use them
     List,
@@ -77,64 +83,195 @@ enum ValuesCommand {
     },
     /// Encrypt all secrets with the node's first key
     Reseal,
+    /// Make the key for secrets, in the home directory of a node
+    Key {
+        /// Append a further key to those that the node has
+        #[arg(long)]
+        add: bool,
+    },
 }
 
-/// The verdict is bad if there is no value to remove, or if the node lacks the key of a secret to reseal.
+#[derive(Debug, clap::Args)]
+struct SetFlags {
+    /// Name of the value: letters, digits, -, _ and .
+    name: String,
+    /// Text of the value, or - for standard input [default: standard input]
+    ///
+    /// From standard input, blanks before line ends are dropped, and so are the last line ends. A new value then needs
+    /// --secret or --plain.
+    #[arg(allow_negative_numbers = true)]
+    text: Option<String>,
+    /// Encrypt the value, and never show it
+    #[arg(long)]
+    secret: bool,
+    /// Store the value unencrypted, and show it to readers of configurations
+    #[arg(long, conflicts_with = "secret")]
+    plain: bool,
+    /// Set a secret even if a listening application may not read it
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    wait: WaitFlags,
+}
+
+/// The verdict is bad if there is no value to remove, if the node lacks the key of a secret to reseal, or if listeners
+/// stay behind.
 pub(super) fn run(flags: &ValuesFlags) -> Result<Verdict> {
-    let is_reseal = matches!(flags.command, ValuesCommand::Reseal);
+    let is_for_all = matches!(flags.command, ValuesCommand::Reseal | ValuesCommand::Key { .. });
     if flags.shared && flags.namespace.is_some() {
         return Err(Error::Input("a shared value holds in all namespaces; leave out --shared or --namespace".into()));
-    } else if is_reseal && (flags.shared || flags.namespace.is_some()) {
-        return Err(Error::Input("reseal covers the secrets of all namespaces; name none".into()));
+    } else if is_for_all && (flags.shared || flags.namespace.is_some()) {
+        return Err(Error::Input("this covers the secrets of all namespaces; name none".into()));
     }
-    let remote = Remote::find(&flags.server)?;
-    let own = remote.enter(flags.namespace.as_deref())?;
-    let namespace = if flags.shared { SHARED } else { &own };
-    let named = flags.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
-    let place = if flags.shared { "all namespaces".to_owned() } else { format!("the namespace {named}") };
-    let show = |answer: String, text: String| terminal::print(&if flags.json { answer } else { text });
     match &flags.command {
-        ValuesCommand::Set { name, text, secret, force } => {
-            check_name(name)?;
-            let text = text.clone().map_or_else(|| ask(name), Ok)?;
-            let setting =
-                Setting { namespace_id: namespace.into(), name: name.clone(), text, secret: *secret, force: *force };
-            let set: Set = read(&remote, remote.client.post_json(PATH, json::to_vec(&setting)))?;
-            set.warnings.iter().for_each(|warning| terminal::remark(warning));
-            warn_of_unknown(&remote, namespace, set.configurations);
-            let (noun, users) =
-                (if set.secret { "secret" } else { "value" }, counted(set.configurations, "configuration"));
-            show(
-                terminal::json(&set),
-                terminal::sentence(&format!("The {noun} {name} is set in {place}, for {users}.")),
-            )?;
-            Ok(Verdict::Good)
+        ValuesCommand::Set(set) => Visit::begin(flags)?.set(set),
+        ValuesCommand::Undo { name, force, wait } => Visit::begin(flags)?.undo(name, *force, wait),
+        ValuesCommand::List => Visit::begin(flags)?.list(),
+        ValuesCommand::Remove { name, force } => Visit::begin(flags)?.remove(name, *force),
+        ValuesCommand::Reseal => Visit::begin(flags)?.reseal(),
+        ValuesCommand::Key { add } => {
+            let (file, advice) = key::make(flags.server.local_home()?, *add)?;
+            flags.show(&json!({ "file": file.to_string_lossy() }), advice).map(|()| Verdict::Good)
         }
-        ValuesCommand::List => {
-            let all: Vec<Listed> = read(&remote, remote.client.get(&target(PATH, &[("namespaceId", namespace)]))?)?;
-            let scope = remote.client.user().map(|user| format!(", as far as {user} may see")).unwrap_or_default();
-            let none = || terminal::sentence(&format!("No value is set in {place}{scope}."));
-            let text = if all.is_empty() { none() } else { table(&all) };
-            show(terminal::json(&all), text).map(|()| Verdict::Good)
+    }
+}
+
+impl ValuesFlags {
+    fn show(&self, answer: &impl serde::Serialize, text: String) -> Result<()> {
+        terminal::print(&if self.json { terminal::json(answer) } else { text })
+    }
+}
+
+/// A command that has logged in to its server.
+struct Visit<'f> {
+    flags: &'f ValuesFlags,
+    remote: Remote,
+    /// The id of the namespace, or `*` for the shared values.
+    namespace: String,
+    /// What messages call that.
+    place: String,
+}
+
+impl<'f> Visit<'f> {
+    fn begin(flags: &'f ValuesFlags) -> Result<Self> {
+        let remote = Remote::find(&flags.server)?;
+        let own = remote.enter(flags.namespace.as_deref())?;
+        let named = flags.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+        let place = if flags.shared { "all namespaces".to_owned() } else { format!("the namespace {named}") };
+        Ok(Self { flags, remote, namespace: if flags.shared { SHARED.to_owned() } else { own }, place })
+    }
+
+    fn all(&self) -> Result<Vec<Listed>> {
+        read(&self.remote, self.remote.client.get(&target(PATH, &[("namespaceId", &self.namespace)]))?)
+    }
+
+    fn target_of(&self, path: &str, name: &str, force: bool) -> String {
+        let force = if force { "true" } else { "false" };
+        target(path, &[("namespaceId", &self.namespace), ("name", name), ("force", force)])
+    }
+
+    /// Returns the hint that the user may be unable to see a value.
+    fn scope(&self) -> String {
+        self.remote.client.user().map(|user| format!(", as far as {user} may see")).unwrap_or_default()
+    }
+
+    fn set(&self, flags: &SetFlags) -> Result<Verdict> {
+        let name = &flags.name;
+        check_name(name)?;
+        let given = flags.text.clone().filter(|text| text != "-");
+        let mut secret = flags.secret;
+        if flags.plain || given.is_none() && !secret {
+            let is_own = |one: &Listed| one.name == *name && (one.kind != State::Shared || self.flags.shared);
+            match self.all()?.into_iter().find(is_own).map(|one| one.kind) {
+                Some(State::Secret) if flags.plain => {
+                    return Err(Error::Input(format!("{name} is a secret, and stays one until it is removed")));
+                }
+                // It is still sent as a secret if somebody removes it while its text is typed.
+                Some(State::Secret) => secret = true,
+                None | Some(State::Missing) if !flags.plain => {
+                    let (place, scope) = (&self.place, self.scope());
+                    return Err(Error::Input(format!(
+                        "no value {name} is set in {place}{scope}; check the name and --namespace, or create it with \
+                         --secret or --plain"
+                    )));
+                }
+                None | Some(State::Missing | State::Plain | State::Shared) => {}
+            }
         }
-        ValuesCommand::Remove { name, force } => {
-            let params = [("namespaceId", namespace), ("name", name), ("force", if *force { "true" } else { "false" })];
-            let is_removed: bool = read(&remote, remote.client.delete(&target(PATH, &params)))?;
-            let text = if is_removed {
-                format!("The value {name} is removed from {place}.")
-            } else {
-                format!("No value {name} is set in {place}.")
-            };
-            show(terminal::json(&Value::from(is_removed)), terminal::sentence(&text)).map(|()| Verdict::of(is_removed))
+        let text = given.map_or_else(|| text::ask(name), Ok)?;
+        let namespace_id = self.namespace.clone();
+        let setting = Setting { namespace_id, name: name.clone(), text, secret, force: flags.force };
+        self.change(name, "is set", &flags.wait, || self.remote.client.post_json(PATH, json::to_vec(&setting)))
+    }
+
+    fn undo(&self, name: &str, force: bool, wait: &WaitFlags) -> Result<Verdict> {
+        let target = self.target_of(&format!("{PATH}/undo"), name, force);
+        self.change(name, "has its previous text again", wait, || self.remote.client.post_query(&target))
+    }
+
+    /// Lets `send` give a value another text, and reports that with this `verb`.
+    fn change(
+        &self,
+        name: &str,
+        verb: &str,
+        flags: &WaitFlags,
+        send: impl FnOnce() -> Result<Reply, Fault>,
+    ) -> Result<Verdict> {
+        let remote = &self.remote;
+        let audience = |keys: &[String]| read(remote, remote.client.post_json("/v1/cs/audience", json::to_vec(&keys)));
+        let mut users = Vec::new();
+        let mut watch = None;
+        if flags.wait {
+            users.extend(self.all()?.into_iter().filter(|one| one.name == name).flat_map(|one| one.used_by));
+            watch = Some(Watch::begin(&audience, users.clone())?);
         }
-        ValuesCommand::Reseal => {
-            let done: Resealed = read(&remote, remote.client.post_query(&format!("{PATH}/reseal")))?;
-            done.lacking_key
-                .iter()
-                .for_each(|name| terminal::remark(&format!("the node lacks the key of {name}; set it anew")));
-            show(terminal::json(&done), format!("Resealed {}.\n", counted(done.resealed, "secret")))?;
-            Ok(Verdict::of(done.lacking_key.is_empty()))
+        let set: Set = read(remote, send())?;
+        set.warnings.iter().for_each(|warning| terminal::remark(warning));
+        warn_of_unknown(remote, &self.namespace, set.configurations);
+        let noun = if set.secret { "secret" } else { "value" };
+        let count = counted(set.configurations, "configuration");
+        let text = terminal::sentence(&format!("The {noun} {name} {verb} in {}, for {count}.", self.place));
+        let Some(watch) = watch else { return self.flags.show(&set, text).map(|()| Verdict::Good) };
+        if !self.flags.json {
+            terminal::print(&text)?;
         }
+        let (listeners, mut behind) = watch.finish(flags.timeout);
+        if set.configurations > users.len() {
+            let unseen = counted(set.configurations - users.len(), "configuration");
+            behind.push(format!("the listeners of {unseen} that you may not read are not known"));
+        }
+        let mut lines = Vec::from_iter(behind.iter().map(|sentence| terminal::sentence(&format!("! {sentence}"))));
+        lines.push(terminal::sentence(&wait::summary(listeners, &behind)));
+        let Set { secret, configurations, warnings } = set;
+        let answer = json!({
+            "secret": secret, "configurations": configurations, "warnings": warnings, "listeners": listeners, "behind": behind
+        });
+        self.flags.show(&answer, lines.concat()).map(|()| Verdict::of(behind.is_empty()))
+    }
+
+    fn list(&self) -> Result<Verdict> {
+        let all = self.all()?;
+        let none = || terminal::sentence(&format!("No value is set in {}{}.", self.place, self.scope()));
+        self.flags.show(&all, if all.is_empty() { none() } else { table(&all) }).map(|()| Verdict::Good)
+    }
+
+    fn remove(&self, name: &str, force: bool) -> Result<Verdict> {
+        let is_removed: bool = read(&self.remote, self.remote.client.delete(&self.target_of(PATH, name, force)))?;
+        let text = if is_removed {
+            format!("The value {name} is removed from {}.", self.place)
+        } else {
+            format!("No value {name} is set in {}.", self.place)
+        };
+        self.flags.show(&Value::from(is_removed), terminal::sentence(&text)).map(|()| Verdict::of(is_removed))
+    }
+
+    fn reseal(&self) -> Result<Verdict> {
+        let done: Resealed = read(&self.remote, self.remote.client.post_query(&format!("{PATH}/reseal")))?;
+        for name in &done.lacking_key {
+            terminal::remark(&format!("the node lacks the key of {name}; set it anew"));
+        }
+        self.flags.show(&done, format!("Resealed {}.\n", counted(done.resealed, "secret")))?;
+        Ok(Verdict::of(done.lacking_key.is_empty()))
     }
 }
 
@@ -147,36 +284,6 @@ fn warn_of_unknown(remote: &Remote, namespace: &str, users: usize) {
     if !known.is_empty() && !known.iter().any(|id| id == namespace) {
         terminal::remark(&format!("nobody has created the namespace {namespace}; check its spelling"));
     }
-}
-
-/// Reads the text of a value from a person, or from a pipe or a file. A terminal never shows it, because the value may
-/// be a secret even without `--secret`.
-fn ask(name: &str) -> Result<String> {
-    let unread = |error: io::Error| Error::Input(format!("the text can't be read from standard input: {error}"));
-    let text = if io::stdin().is_terminal() {
-        let terminal = console::Term::stderr();
-        terminal
-            .write_str(&format!("Text of {name} (not shown): "))
-            .and_then(|()| terminal.read_secure_line())
-            .map_err(unread)?
-    } else {
-        // The server names the limit. UTF-16 takes twice as many bytes.
-        without_blank_ends(encoding::read_text(io::stdin().lock(), 4 * MAX_VALUE_BYTES as u64).map_err(unread)?)
-    };
-    if text.is_empty() {
-        return Err(Error::Input("standard input has no text; for an empty value, give '' after the name".into()));
-    }
-    Ok(text)
-}
-
-/// Undoes what an editor or `echo` adds to a text. Input without any line end, as from `printf`, stays as it is.
-fn without_blank_ends(saved: String) -> String {
-    if !saved.contains(['\r', '\n']) {
-        return saved;
-    }
-    let saved = saved.replace("\r\n", "\n");
-    let lines: Vec<&str> = saved.split(['\r', '\n']).map(|line| line.trim_end_matches([' ', '\t'])).collect();
-    lines.join("\n").trim_end_matches('\n').to_owned()
 }
 
 fn read<T: DeserializeOwned>(remote: &Remote, reply: Result<Reply, Fault>) -> Result<T> {

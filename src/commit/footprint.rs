@@ -134,7 +134,8 @@ fn reach(command: &Command) -> Reach<'_> {
             ConfigurationChange::EndDoubt | ConfigurationChange::Apply { .. } => Reach::Everything,
             ConfigurationChange::SetValue { .. } | ConfigurationChange::Checked(..) => Reach::Everything,
             ConfigurationChange::Guarded(..) | ConfigurationChange::PutValue(..) => Reach::Everything,
-            ConfigurationChange::Restore { .. } => Reach::Everything,
+            ConfigurationChange::Restore { .. } | ConfigurationChange::ReplaceValue { .. } => Reach::Everything,
+            ConfigurationChange::DropPrevious(_) => Reach::Everything,
         },
         Command::Subscriptions(_) | Command::Nothing => Reach::Nothing,
         Command::Install(_) | Command::InstallPiece(_) | Command::Forget(_) => Reach::Everything,
@@ -149,7 +150,7 @@ fn reach_of_guard(command: &Command) -> impl Iterator<Item = Reach<'_>> {
             Reach::Configurations(std::slice::from_ref(key))
         }
         // A command that writes a value has a batch of its own.
-        Expect::Value(..) => Reach::Nothing,
+        Expect::Value(..) | Expect::Previous(..) => Reach::Nothing,
         Expect::Uses(..) => Reach::Everything,
         Expect::Service(key) | Expect::NoPersistent(key) => Reach::WholeService(key),
         Expect::Cluster(key, _) | Expect::Hosts(key, _) => Reach::WholeService(&key.service),

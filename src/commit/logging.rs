@@ -130,7 +130,7 @@ fn configuration_line(step: &Step) -> Option<String> {
         RecordKey::Doubt => Some("the doubt about lost configurations was ended".to_owned()),
         RecordKey::ChangeSet(number) => record.as_ref().map(|_| format!("change set {number} was applied")),
         RecordKey::Value(key) => Some(format!("value {key} was {}", if record.is_some() { "set" } else { what })),
-        RecordKey::Piece(..) | RecordKey::History(..) => None,
+        RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Previous(_) => None,
     }
 }
 

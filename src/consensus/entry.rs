@@ -193,6 +193,14 @@ impl LoggedCommand {
                 | ConfigurationChange::PromoteAs(..)
                 | ConfigurationChange::Restore { .. },
             ) => format::GUARDS,
+            Self::Configuration(ConfigurationChange::ReplaceValue { .. } | ConfigurationChange::DropPrevious(_)) => {
+                format::PREVIOUS_TEXTS
+            }
+            Self::Configuration(change)
+                if change.drafts().iter().any(|one| one.content.level_of_references() == Some(format::ENCODINGS)) =>
+            {
+                format::ENCODINGS
+            }
             Self::Account(AccountChange::NoteGrantee { .. }) => format::GRANTEES,
             Self::Register(InstanceKey { service, .. }, _)
             | Self::CreateService(service, _)

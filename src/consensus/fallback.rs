@@ -4,7 +4,8 @@
 //! say that the configurations and values concerned are still as they were at that check. So these changes stay safe.
 //!
 //! Level 6 has no guard for services, instances and users, and no update that names only some settings. This node merges
-//! such updates itself, one at a time. Two members can then undo each other's change, as two of 0.8.0 can.
+//! such updates itself, one at a time. Two members can then undo each other's change, as two of 0.8.0 can. It keeps no
+//! previous text of a value either.
 //!
 //! Nothing else knows these forms, apart from the code that applies stored logs. This module goes when the floor rises.
 
@@ -135,7 +136,7 @@ fn at_level_6(registry: &Registry, expects: &[Expect], command: Command) -> Resu
 
 /// Returns `change` with guards that fail if the texts or values which `expects` are about change from now on.
 fn guarded(table: &Configurations, expects: &[Expect], mut change: ConfigurationChange) -> ConfigurationChange {
-    if let ConfigurationChange::PutValue(key, value) = change {
+    if let ConfigurationChange::PutValue(key, value) | ConfigurationChange::ReplaceValue { key, value, .. } = change {
         return ConfigurationChange::SetValue { seen: table.version_around(&key), key, value };
     }
     let keys = expects.iter().filter_map(|expect| match expect {

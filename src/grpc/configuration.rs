@@ -65,7 +65,15 @@ impl Call<'_> {
     fn publisher(&self) -> Publisher {
         let (peer, address) = (self.client.conn.peer().ip(), self.client.address());
         let named_user = self.request.addition("src_user").map(str::to_owned);
-        Publisher { admitted: self.admitted.clone(), peer, address, named_user, checks: Checks::All, seen: None }
+        Publisher {
+            admitted: self.admitted.clone(),
+            peer,
+            address,
+            named_user,
+            checks: Checks::All,
+            goes_back: false,
+            seen: None,
+        }
     }
 
     fn answer(&self, json: Vec<u8>) -> Message {

@@ -98,7 +98,15 @@ pub(super) fn publisher(call: &Call<'_>) -> Result<Publisher> {
     let checks = if has(call, "force", "true") { Checks::Forced } else { Checks::All };
     let seen = call.params.given("seen").map(str::parse).transpose();
     let seen = seen.map_err(|_| Error::Input("seen must be the token of a plan".into()))?;
-    Ok(Publisher { admitted: call.author()?, peer: call.peer, address: address(call), named_user, checks, seen })
+    Ok(Publisher {
+        admitted: call.author()?,
+        peer: call.peer,
+        address: address(call),
+        named_user,
+        checks,
+        goes_back: false,
+        seen,
+    })
 }
 
 /// Reads `casMd5`. Nacos only has the header, but a condition must never be dropped.

@@ -217,6 +217,8 @@ pub enum RecordKey {
     Variant(Key, Box<str>),
     /// A value that texts can refer to.
     Value(ValueKey),
+    /// What this value was before its last change or its removal.
+    Previous(ValueKey),
 }
 
 impl RecordKey {
@@ -235,7 +237,8 @@ impl RecordKey {
             Self::Current(key) => Some((key, None)),
             Self::Beta(key) => Some((key, Some(variant::BETA))),
             Self::Variant(key, name) => Some((key, Some(name))),
-            Self::Piece(..) | Self::History(..) | Self::Doubt | Self::ChangeSet(_) | Self::Value(_) => None,
+            Self::Piece(..) | Self::History(..) | Self::Doubt | Self::ChangeSet(_) => None,
+            Self::Value(_) | Self::Previous(_) => None,
         }
     }
 }
@@ -254,6 +257,7 @@ pub enum Record {
     ChangeSet(Arc<ChangeSet>),
     Variant(Arc<Configuration>),
     Value(Arc<Value>),
+    Previous(Arc<Value>),
 }
 
 impl Record {
@@ -279,6 +283,7 @@ impl Record {
                 matches!(self, Self::Variant(one) if **name != *variant::BETA && one.content.variant() == Some(name))
             }
             RecordKey::Value(key) => matches!(self, Self::Value(one) if one.fits(key)),
+            RecordKey::Previous(key) => matches!(self, Self::Previous(one) if one.fits(key)),
         }
     }
 
@@ -286,7 +291,8 @@ impl Record {
     pub(crate) fn text(&self) -> Option<&Arc<Configuration>> {
         match self {
             Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(text),
-            Self::Piece(_) | Self::History(_) | Self::Doubt(_) | Self::ChangeSet(_) | Self::Value(_) => None,
+            Self::Piece(_) | Self::History(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
+            Self::Value(_) | Self::Previous(_) => None,
         }
     }
 
@@ -295,7 +301,8 @@ impl Record {
         match self {
             Self::Current(text) | Self::Beta(text) | Self::Variant(text) => Some(&text.content),
             Self::History(revision) => Some(&revision.content),
-            Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) | Self::Value(_) => None,
+            Self::Piece(_) | Self::Doubt(_) | Self::ChangeSet(_) => None,
+            Self::Value(_) | Self::Previous(_) => None,
         }
     }
 }

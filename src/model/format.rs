@@ -43,6 +43,10 @@ pub(crate) const VALUES: Level = MAINTENANCES;
 pub(crate) const GUARDS: Level = 7;
 /// The level that knows to which person of a directory a user's roles were granted.
 pub(crate) const GRANTEES: Level = GUARDS;
+/// The level whose references can name an encoding, and stand in JSON with comments.
+pub(crate) const ENCODINGS: Level = GUARDS;
+/// The level that keeps the previous text of each value.
+pub(crate) const PREVIOUS_TEXTS: Level = GUARDS;
 /// The lowest level that a nacre member must know, which is that of the previous release. Stored data may have any level.
 pub(crate) const FLOOR: Level = 6;
 /// The highest level that this program knows.

@@ -53,6 +53,8 @@ pub enum Expect {
     Password(Arc<str>, Option<PasswordHash>),
     /// At least one user has this role.
     Role(Arc<str>),
+    /// The previous text of a value has this version, which is 0 for a missing one.
+    Previous(ValueKey, u64),
 }
 
 /// Whether `md5` is not that of a text which its sender has read. Dubbo and the console create a key with a placeholder,

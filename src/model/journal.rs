@@ -52,7 +52,7 @@ worded! {
         Trouble = "trouble",
         /// A time in which a service is unstable or reduced.
         Incident = "incident",
-        /// A request for a name that doesn't exist, while a near one does.
+        /// A request for a name that doesn't exist, while a near one does, or for a configuration that the client may not read.
         Miss = "miss",
         /// A value that configurations refer to.
         Value = "value",
@@ -268,7 +268,7 @@ pub(crate) struct Hints {
     /// The changes that may have caused an incident, the most likely first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) suspects: Vec<Suspect>,
-    /// What exists in place of the subject of a miss, or where the provider of an outage has moved.
+    /// What the client of a miss has meant to read, or where the provider of an outage has moved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) near: Option<Box<Subject>>,
 }

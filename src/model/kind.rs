@@ -8,7 +8,9 @@ use serde::Serialize;
 use super::Row;
 use super::account::{ADMIN_ROLE, ADMIN_USER};
 use super::configuration::RecordKey;
-use super::format::{BASE, CHANGE_SETS, CONFIGURATIONS, GRANTEES, Level, MAINTENANCES, VALUES, VARIANTS};
+use super::format::{
+    BASE, CHANGE_SETS, CONFIGURATIONS, GRANTEES, Level, MAINTENANCES, PREVIOUS_TEXTS, VALUES, VARIANTS,
+};
 use super::settings::SettingKey;
 
 /// Defines the enum and the list of its variants from the same names, so that the list can't lack one.
@@ -51,6 +53,7 @@ row_kinds! {
     Maintenances,
     Values,
     Grantees,
+    PreviousTexts,
 }
 
 impl Row {
@@ -87,6 +90,7 @@ impl RowKind {
             Row::Configuration(RecordKey::ChangeSet(_), _) => RowKind::ChangeSets,
             Row::Configuration(RecordKey::Variant(..), _) => RowKind::Variants,
             Row::Configuration(RecordKey::Value(_), _) => RowKind::Values,
+            Row::Configuration(RecordKey::Previous(_), _) => RowKind::PreviousTexts,
             Row::Maintenance(..) => RowKind::Maintenances,
         }
     }
@@ -120,6 +124,7 @@ impl RowKind {
             RowKind::Maintenances => ["maintenance", "maintenances"],
             RowKind::Values => ["value", "values"],
             RowKind::Grantees => ["hash of an LDAP password", "hashes of LDAP passwords"],
+            RowKind::PreviousTexts => ["previous text of a value", "previous texts of values"],
         };
         if count == 1 { one } else { many }
     }
@@ -140,6 +145,7 @@ impl RowKind {
             Self::Switches | Self::Namespaces | Self::Users | Self::Roles | Self::Permissions => true,
             Self::Configurations | Self::BetaTexts | Self::Revisions | Self::TextPieces | Self::Doubt => true,
             Self::ChangeSets | Self::Variants | Self::Maintenances | Self::Values | Self::Grantees => true,
+            Self::PreviousTexts => true,
             Self::EphemeralInstances | Self::RaftPosition | Self::Subscriptions => false,
         }
     }
@@ -156,6 +162,7 @@ impl RowKind {
             Self::Maintenances => MAINTENANCES,
             Self::Values => VALUES,
             Self::Grantees => GRANTEES,
+            Self::PreviousTexts => PREVIOUS_TEXTS,
         }
     }
 }

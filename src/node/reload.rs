@@ -16,6 +16,7 @@ use super::{access, accounts, grpc, listener, new_password, tls};
 use crate::api::App;
 use crate::api::SwitchLookup;
 use crate::api::accounts::lapse;
+use crate::api::values::key_changes;
 use crate::error::{Error, Result};
 use crate::net::server::Server;
 use crate::os::task::spawn_blocking;
@@ -126,6 +127,7 @@ impl Reload {
             access::Lacks::of_config(&config).check(&access::hosts_of_peers(&app.members))?;
             access::check_password(&config, app.registry.settings())?;
             crate::api::dns::check_reload(&app, &config)?;
+            key_changes::check_reload(&app, &config)?;
             let auth = accounts::options(&config)?;
             let servers = accounts::servers(&config)?;
             Ok((config, auth, servers))
@@ -138,7 +140,8 @@ impl Reload {
         }
         let found = settings::diff(&self.config, &new);
         if found.live.is_empty() {
-            // The trusted certificates may be new even if no property is.
+            // The trusted certificates and the keys in their file may be new even if no property is.
+            key_changes::follow(&self.app, &new);
             *self.app.outsiders.servers.write() = servers;
             new_password::apply(&new, &self.app).await;
             return Ok(found);
@@ -151,6 +154,7 @@ impl Reload {
         *self.app.outsiders.servers.write() = servers;
         accounts::warn_if_unused(&self.app);
         crate::api::dns::follow(&self.app, &new);
+        key_changes::follow(&self.app, &new);
         self.app.live.set_hosts(new.guards.hosts.clone());
         if let Some(cluster) = &self.app.cluster {
             cluster.peers().set_identity(accounts::identity(&new))?;

@@ -60,6 +60,8 @@ struct Tables {
     /// The keys whose current text or variant has references. Each gets the names in them when a guard first needs these.
     referring: BTreeMap<Key, OnceLock<versions::Names>>,
     filled_bytes: usize,
+    /// The keys whose texts or values have changed since [`Configurations::take_unaudited`]. `None` stands for all.
+    unaudited: Option<BTreeSet<Key>>,
 }
 
 /// Everything that belongs to one key.
@@ -110,6 +112,7 @@ impl Configurations {
             RecordKey::Doubt => tables.doubt_us.map(Record::Doubt),
             RecordKey::ChangeSet(number) => tables.change_sets.get(number).cloned().map(Record::ChangeSet),
             RecordKey::Value(key) => tables.values.all.get(key).map(|known| Record::Value(known.value.clone())),
+            RecordKey::Previous(key) => tables.values.previous.get(key).cloned().map(Record::Previous),
         }
     }
 
@@ -226,13 +229,18 @@ impl Configurations {
 
     pub(crate) fn usage(&self) -> Usage {
         let tables = self.0.read();
+        let values = &tables.values;
         Usage {
             current: tables.counts.values().sum(),
             betas: tables.betas,
             variants: tables.variants,
             revisions: tables.by_age.len(),
-            bytes: tables.pointer_bytes + tables.texts.bytes() + tables.values.bytes + tables.filled_bytes,
-            history_bytes: tables.history_bytes + tables.texts.history_bytes(),
+            bytes: tables.pointer_bytes
+                + tables.texts.bytes()
+                + values.bytes
+                + values.previous_bytes
+                + tables.filled_bytes,
+            history_bytes: tables.history_bytes + tables.texts.history_bytes() + values.previous_bytes,
         }
     }
 
@@ -262,7 +270,8 @@ impl Configurations {
     pub(super) fn row_count(&self) -> usize {
         let usage = self.usage();
         let tables = self.0.read();
-        let notes = tables.doubt_us.iter().count() + tables.change_sets.len() + tables.values.all.len();
+        let values = tables.values.all.len() + tables.values.previous.len();
+        let notes = tables.doubt_us.iter().count() + tables.change_sets.len() + values;
         usage.current + usage.betas + usage.variants + usage.revisions + tables.texts.piece_count() + notes
     }
 
@@ -271,6 +280,7 @@ impl Configurations {
         let tables = self.0.read();
         let mut keys: Vec<RecordKey> = tables.texts.keys().collect();
         keys.extend(tables.values.all.keys().cloned().map(RecordKey::Value));
+        keys.extend(tables.values.previous.keys().cloned().map(RecordKey::Previous));
         for (key, entry) in &tables.entries {
             keys.extend(entry.history.iter().map(|(number, _)| RecordKey::History(key.clone(), *number)));
             keys.extend(entry.current.as_ref().map(|_| RecordKey::Current(key.clone())));
@@ -316,6 +326,8 @@ impl Configurations {
                 drop(tables.change_sets.insert(number, new))
             }
             (RecordKey::ChangeSet(number), _) => drop(tables.change_sets.remove(&number)),
+            (RecordKey::Previous(key), Some(Record::Previous(new))) => tables.values.put_previous(key, Some(new)),
+            (RecordKey::Previous(key), _) => tables.values.put_previous(key, None),
             (RecordKey::Value(key), record) => {
                 drop(tables);
                 let value = if let Some(Record::Value(value)) = record { Some(value) } else { None };
@@ -374,6 +386,7 @@ impl Tables {
         filled: Option<Arc<Filled>>,
     ) -> Option<Key> {
         self.is_used = true;
+        self.note_unaudited(key);
         let concerns_values =
             self.referring.remove(key).is_some() || new.as_ref().is_some_and(|new| new.content.has_references());
         let changed = match variant {

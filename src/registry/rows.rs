@@ -46,6 +46,7 @@ impl Table {
                 &[Self::Configurations]
             }
             RowKind::TextPieces | RowKind::Doubt | RowKind::ChangeSets | RowKind::Variants => &[Self::Configurations],
+            RowKind::PreviousTexts => &[Self::Configurations],
         }
     }
 }

@@ -61,7 +61,8 @@ pub(crate) fn check_size(row: &Row) -> Result<()> {
 
 /// Returns the bytes of a row that [`MAX_ROW_BYTES`] leaves out.
 fn uncounted(row: &Row) -> usize {
-    if let Row::Configuration(_, Some(Record::Value(value))) = row { value.size().min(MAX_VALUE_BYTES) } else { 0 }
+    let Row::Configuration(_, Some(Record::Value(value) | Record::Previous(value))) = row else { return 0 };
+    value.size().min(MAX_VALUE_BYTES)
 }
 
 /// Like [`check_size`], but for a row that has been stored before, and may have grown into the room for its version.

@@ -37,6 +37,19 @@ pub(crate) struct Status {
     pub(crate) backups: Option<Backups>,
     /// The last use of a backup in the node's data directory.
     pub(crate) last_restore: Option<Restoration>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refused_lookups: Vec<RefusedLookup>,
+}
+
+/// A read of a configuration that was refused for lack of a right.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RefusedLookup {
+    /// As `NAMESPACE/GROUP/DATAID`.
+    pub(crate) configuration: String,
+    pub(crate) time_ms: u64,
+    /// This names the user and the permission.
+    pub(crate) detail: String,
 }
 
 /// How current the automatic backups are.

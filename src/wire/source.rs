@@ -16,7 +16,6 @@ use super::dump::{Dump, Dumped};
 use super::syntax;
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
-use crate::model::configuration::reference;
 use crate::model::configuration::value::{Value, ValueKey};
 use crate::model::configuration::{Content, Dialect, Key, Kind, Text, detail};
 use crate::model::labels::Labels;
@@ -261,13 +260,7 @@ impl Wanted {
         // An encrypted text is no YAML, whatever its name says.
         let is_encrypted = self.details.get(detail::ENCRYPTED_KEY).is_some_and(|key| !key.is_empty());
         let language = syntax::language(self.kind.unwrap_or(kind), &self.data_id);
-        let Some(mistake) =
-            syntax::check(if is_encrypted || self.is_unchecked { Kind::Text } else { language }, &self.text)
-        else {
-            let flaw =
-                reference::find(&self.text).next().and_then(|_| super::references::read(language, &self.text).err());
-            return flaw.map(|flaw| flaw.to_string());
-        };
+        let mistake = syntax::check(if is_encrypted || self.is_unchecked { Kind::Text } else { language }, &self.text)?;
         Some(format!("line {}, column {}: {}", mistake.line, mistake.column, mistake.message))
     }
 }

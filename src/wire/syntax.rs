@@ -49,7 +49,7 @@ pub(crate) fn check(language: Kind, text: &str) -> Option<Mistake> {
 /// Replaces each reference with a text of the same length, which `stand_in` makes from its index and that length.
 pub(super) fn with_stand_ins(text: &str, stand_in: impl Fn(usize, usize) -> String) -> Cow<'_, str> {
     let mut replaced = Cow::Borrowed(text);
-    for (index, (place, _)) in reference::find(text).filter(|(_, name)| name.is_some()).enumerate() {
+    for (index, (place, _)) in reference::find(text).filter(|(_, found)| found.is_some()).enumerate() {
         replaced.to_mut().replace_range(place.clone(), &stand_in(index, place.len()));
     }
     replaced

@@ -67,6 +67,9 @@ pub(crate) struct Listed {
     /// The console names this as `seen` when it changes the value. It is 0 for a missing one.
     #[serde(skip)]
     pub(crate) version: u64,
+    /// Whether an undo has a text to bring back.
+    #[serde(skip)]
+    pub(crate) has_previous: bool,
     /// The configurations that use the value and that the caller may read, as `NAMESPACE/GROUP/DATAID`.
     pub(crate) used_by: Vec<String>,
 }
@@ -88,7 +91,7 @@ pub(crate) struct Review {
     pub(crate) references: Vec<Reference>,
     /// Why the publication would be refused, whether it is forced or not.
     pub(crate) refusal: Option<String>,
-    /// The secrets that the present text refers to, and the new one doesn't.
+    /// The secrets that a present text refers to, and the new one doesn't.
     pub(crate) dropped: Vec<String>,
     /// A sentence for each permission that a present listener would lack.
     pub(crate) lockouts: Vec<String>,

@@ -80,6 +80,46 @@ test("the dialog only replaces the value that it has shown", async (t) => {
   assert.equal((await (await fetch(values)).json())[0].text, "other");
 });
 
+test("a slip in the tab is warned of, or can be undone", async (t) => {
+  const { root, api } = await start([{ name: "host", text: "one" }, { name: "spare", text: "1" }, { namespaceId: "*", name: "region", text: "eu" }]);
+  await api.publish("shop.yaml", 'host: "${nacre.value.host}"');
+  for (let number = 0; number < 7; number++) {
+    const body = new URLSearchParams({ tenant: "dev", group: "G", dataId: `a${number}.txt`, content: "${nacre.value.region}" });
+    assert.ok((await fetch(`${root}v1/cs/configs`, { method: "POST", body })).ok);
+  }
+  const tab = await console.open(t, TAB, { root }), shared = tab.locator("#value-shared-region"), host = tab.locator("#value-plain-host");
+  await shared.getByText("2 more").click();
+  await shared.getByRole("link", { name: "dev/a6.txt" }).waitFor();
+  await shared.getByText("Can't be deleted while it is in use").waitFor();
+  assert.equal(await shared.getByRole("button", { name: "Delete" }).count(), 0);
+
+  const change = async (from, to) => {
+    await host.getByRole("button", { name: "Set" }).click();
+    await becomes(() => tab.locator("#value textarea").inputValue(), from);
+    await save(tab, to);
+  };
+  await change("one", "two \n\n");
+  await becomes(() => api.read("shop.yaml"), 'host: "two"');
+  await host.getByText("two").waitFor();
+  await change("two", "\n");
+  await tab.getByText("The text is empty").waitFor();
+  assert.equal(await api.read("shop.yaml"), 'host: "two"');
+  await tab.getByRole("button", { name: "Save anyway" }).click();
+  await host.getByText("two").waitFor({ state: "detached" });
+  await host.getByRole("button", { name: "Undo" }).click();
+  await tab.getByRole("dialog").getByRole("button", { name: "Bring back" }).click();
+  await becomes(() => api.read("shop.yaml"), 'host: "two"');
+
+  await tab.locator("#value-plain-spare").getByRole("button", { name: "Delete" }).click();
+  await tab.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+  await tab.locator("#removed-values").getByText("spare").waitFor();
+  await assertUsable(await console.open(t, TAB, { root, viewport: NARROW }));
+  await tab.locator("#removed-values").getByRole("button", { name: "Bring back" }).click();
+  await tab.getByRole("dialog").getByRole("button", { name: "Bring back" }).click();
+  await tab.locator("#value-plain-spare").waitFor();
+  await tab.locator("#removed-values").waitFor({ state: "hidden" });
+});
+
 test("the editor shows values, names a missing one before the review, and asks before it drops a secret", async (t) => {
   const { root, api } = await start([{ name: "host", text: HOSTILE }, { name: "password", text: SECRET, secret: true }]);
   await api.publish("shop.yaml", SOURCE);

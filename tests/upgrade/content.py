@@ -356,9 +356,24 @@ def guard_configurations(node):
     return [listed, promoted, target("cs/configs", **revived, tag="blue"), target("cs/values", namespaceId=GUARDED)]
 
 
+def keep_previous_texts(node):
+    """Leaves previous texts, and references that need format level 7. Returns the requests that show the filled texts."""
+    node.set_value("rotated", "p+1", secret=True, namespaceId=GUARDED)
+    node.set_value("rotated", "p&2", namespaceId=GUARDED)
+    node.set_value("gone", "plain", namespaceId=GUARDED)
+    node.call("DELETE", "cs/values", namespaceId=GUARDED, name="gone")
+    sources = {
+        "encoded.json": '["amqp://shop:${nacre.value.rotated|url}@queue"]',
+        "commented.json": '["${nacre.value.rotated}"] // ${nacre.value.gone}',
+    }
+    for data_id, source in sources.items():
+        publish(node, GUARDED, data_id, source)
+    return [target("cs/configs", **config_key(GUARDED, data_id)) for data_id in sources]
+
+
 def guard(node):
     """Causes each kind of Raft entry of format level 7. Returns the requests that show their effects."""
-    return [*merge_settings(node), *guard_services(node), *guard_configurations(node)]
+    return [*merge_settings(node), *guard_services(node), *guard_configurations(node), *keep_previous_texts(node)]
 
 
 def change_switches(node):

@@ -11,6 +11,7 @@ use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 
 use super::near;
+use crate::model::is_app_name;
 use crate::model::journal::{Kind, Subject};
 
 /// At most this many requests wait whose names may be near an existing one, and as many others.
@@ -33,6 +34,17 @@ pub(crate) struct Asker<'a> {
     pub(crate) address: IpAddr,
     /// The name of its application. It may be empty.
     pub(crate) app: &'a str,
+}
+
+impl Asker<'_> {
+    /// Returns how the detail of a miss begins.
+    pub(crate) fn introduction(self) -> String {
+        introduction(&String::from_iter(self.app.chars().take(MAX_APP_CHARS)))
+    }
+}
+
+pub(super) fn introduction(app: &str) -> String {
+    if is_app_name(app) { format!("by {app}, ") } else { String::new() }
 }
 
 /// A request for a service or configuration that didn't exist.

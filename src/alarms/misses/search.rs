@@ -9,7 +9,6 @@ use super::advice::Evidence;
 use super::inbox::{Asked, Families, Forms};
 use super::near;
 use crate::model::configuration::Key;
-use crate::model::is_app_name;
 use crate::model::journal::{Action, Entry, Hints, Kind, Subject};
 use crate::model::labels::Labels;
 use crate::model::pattern::Part;
@@ -105,9 +104,8 @@ impl Search {
         let is_group_wrong = !self.groups.contains(&group_hash(subject.kind, &found.namespace, &subject.group))
             && !self.near(subject).iter().any(is_rival);
         let evidence = Evidence { asked: subject, found, labels: &self.labels, has_moved, is_group_wrong };
-        let by = if is_app_name(app) { format!("by {app}, ") } else { String::new() };
         Entry {
-            detail: by + &evidence.detail(),
+            detail: super::inbox::introduction(app) + &evidence.detail(),
             user: user.as_deref().map(str::to_owned),
             address: address.map(|address| address.to_canonical().to_string()),
             hints: Hints { near: Some(Box::new(found.clone())), ..Hints::default() },

@@ -47,7 +47,8 @@ pub(crate) async fn apply(app: &Arc<App>, by: &Publisher, request: Bytes) -> Res
             compare(app, &prepared, &seen)?;
         }
         let checks = if options.force { Checks::Forced } else { by.checks };
-        carry_out(app, &Publisher { checks, ..by.clone() }, prepared).await
+        let goes_back = prepared.terms.undoes.is_some();
+        carry_out(app, &Publisher { checks, goes_back, ..by.clone() }, prepared).await
     })
     .await
 }

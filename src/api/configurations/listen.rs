@@ -175,13 +175,20 @@ pub(crate) struct Listening {
     /// Whether the client has a text whose MD5 is left out.
     #[serde(default)]
     pub(crate) has_hidden_text: bool,
+    /// The version of the values with which its member has filled the text. A member of 0.8.0 doesn't say.
+    #[serde(default)]
+    pub(crate) values_version: Option<u64>,
 }
 
 impl Listening {
     /// Whether the client has the text that it would read at this node, which may be ahead of the one that it listens to.
     pub(crate) fn has_newest(&self, app: &App) -> bool {
         match app.registry.configurations().visible(&self.key, || self.reader()) {
-            Some(found) => found.listed().md5.is(&self.md5),
+            // The MD5 that stands for a text with secrets is the same whatever its values are.
+            Some(found) => {
+                let has_values = self.values_version.is_none_or(|version| version == found.values_version());
+                found.listed().md5.is(&self.md5) && (found.secrets().is_empty() || has_values)
+            }
             None => self.md5.is_empty() && !self.has_hidden_text,
         }
     }
@@ -212,8 +219,11 @@ pub(in crate::api) fn describe_at(app: &App, address: IpAddr) -> Vec<Listening> 
 }
 
 fn listening(app: &App, identity: &Identity, key: &Key, md5: &str) -> Listening {
+    let values_version =
+        app.registry.configurations().visible(key, || &identity.reader).map(|one| one.values_version());
     let shown = shown_md5(app, identity, key, md5);
     Listening {
+        values_version,
         key: key.clone(),
         address: identity.reader.address,
         labels: identity.reader.labels.clone(),

@@ -13,15 +13,17 @@ use super::publish::{DRAFT_BYTES, Publication};
 use super::{change_sets, diff, keep, may, preview, texts};
 use crate::api::values::browse::flaw_of;
 use crate::api::values::check::Trial;
+use crate::api::values::hazards;
 use crate::api::{Admitted, App, namespaces};
 use crate::auth::access::{ADMIN, Action as Right, Names};
 use crate::error::{Error, Result};
 use crate::model::command::LabelText;
-use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail, reference};
+use crate::model::configuration::{Content, Draft, Key, Kind, Terms, Text, detail};
 use crate::model::guard::Expect;
 use crate::model::{DEFAULT_NAMESPACE, Metadata};
 use crate::wire::change_set::{Action, Entry, Field, Options, Origin, Plan};
 use crate::wire::configuration::limits::{self, details_bytes};
+use crate::wire::references;
 use crate::wire::source::{Choice, Wanted, plain, twice};
 
 /// The size of the names and details of one plan in bytes. With some pieces, they must fit into one Raft entry.
@@ -188,7 +190,7 @@ impl Planner<'_> {
         }
         self.describe(entry, &key, (before, after.as_ref()), wanted.as_ref());
         self.check(entry, &key, (before, after.as_ref()), wanted.as_ref())?;
-        if let Some(after) = after.as_ref().filter(|after| after.has_references()) {
+        if let Some(after) = &after {
             self.check_references(entry, &key, after, wanted.as_ref())?;
         }
         self.prepare(key, before, after, wanted);
@@ -215,7 +217,8 @@ impl Planner<'_> {
         }
         let kind = wanted.kind.or(before.map(|before| before.kind)).unwrap_or_else(|| Kind::of_file(&wanted.data_id));
         let details = keep::unnamed(before, text, wanted.details.iter().map(|(name, value)| (&**name, &**value)));
-        let content = without_empty(&Content { text, kind, details: reference::marked(details, &wanted.text) });
+        let details = references::marked(details, kind, &wanted.data_id, &wanted.text);
+        let content = without_empty(&Content { text, kind, details });
         limits::check_storable(&content.details).map(|()| (content, wanted))
     }
 
@@ -281,16 +284,30 @@ impl Planner<'_> {
         }
     }
 
-    /// Fails if a text can't be filled with the values of its namespace.
+    /// Fails unless applications would read a text with exactly the values of its namespace.
     fn check_references(&self, entry: &mut Entry, key: &Key, after: &Content, wanted: Option<&Wanted>) -> Result<()> {
-        if self.applies.is_none() {
-            entry.warnings.push(preview::VALUES_STAY.into());
+        let table = self.app.registry.configurations();
+        let is_undo = self.applies.is_none();
+        let minds_hazards = !is_undo && hazards::can_be_avoided(self.app);
+        let mut flaw = None;
+        if minds_hazards && let Some(wanted) = wanted {
+            flaw = hazards::slip(table, key, after.kind, &wanted.text);
         }
-        let source = wanted.map_or_else(|| texts::string(self.app, &after.text), |wanted| Ok(wanted.text.clone()))?;
-        match Trial::of(self.app.registry.configurations(), key, after.kind, &source).outcome {
-            Ok(_) => {}
-            Err(flaw) if self.options.is_preload => entry.warnings.push(flaw.to_string()),
-            Err(flaw) => return Err(Error::Input(flaw.to_string())),
+        if after.has_references() {
+            if is_undo {
+                entry.warnings.push(preview::VALUES_STAY.into());
+            }
+            let source = wanted.map_or_else(|| texts::string(self.app, &after.text), |one| Ok(one.text.clone()))?;
+            let trial = Trial::of(table, key, after, &source);
+            flaw = flaw.or(trial.outcome.clone().err());
+            if minds_hazards && flaw.is_none() {
+                flaw = hazards::of_references(table, key, after, &source, &trial);
+            }
+        }
+        match flaw {
+            Some(flaw) if self.options.is_preload => entry.warnings.push(flaw.to_string()),
+            Some(flaw) => return Err(Error::Input(flaw.to_string())),
+            None => {}
         }
         Ok(())
     }

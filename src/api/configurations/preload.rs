@@ -88,6 +88,7 @@ pub(crate) async fn fill(app: &Arc<App>, Preload { path, mut source }: Preload) 
         address: own,
         named_user: Some(AUTHOR.into()),
         checks: Checks::Preload,
+        goes_back: false,
         seen: None,
     };
     values::change::preload(app, &by, &std::mem::take(&mut source.values)).await?;

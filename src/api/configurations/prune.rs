@@ -90,8 +90,13 @@ pub(crate) async fn run(app: Arc<App>, dir: Option<PathBuf>) {
         };
         let Ok((counted, overdue)) = spawn_blocking(count).await else { return };
         ages = counted;
+        let previous = ages.overdue_previous(app.registry.configurations(), app.settings().history_days);
+        let erase = async {
+            rules::erase(&*app, &overdue, Reason::Age).await?;
+            rules::erase_previous(&*app, &previous, Reason::Age).await
+        };
         if look(&app, &mut suspects).await
-            && let Err(error) = rules::erase(&*app, &overdue, Reason::Age).await
+            && let Err(error) = erase.await
         {
             tracing::warn!(%error, "old history of configurations can't be removed now");
         }

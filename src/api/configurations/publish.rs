@@ -20,7 +20,7 @@ use super::texts::SMALL_BYTES;
 use super::{prune, require, shared, variants};
 use crate::api::guard::is_overtaken;
 use crate::api::room::{self, Quota};
-use crate::api::values::check;
+use crate::api::values::{check, hazards};
 use crate::api::{self, Admitted, App, Guard, change_with};
 use crate::auth::access::{ADMIN, Action, Names};
 use crate::error::{Error, Refusal, Result};
@@ -28,10 +28,12 @@ use crate::model::Metadata;
 use crate::model::command::{Command, Outcome};
 use crate::model::configuration::{
     Condition, Configuration, ConfigurationChange, Content, Draft, Key, Kind, NumberedPiece, Signature, Terms, Text,
-    detail, origin, reference,
+    detail, origin,
 };
 use crate::model::guard::Expect;
+use crate::registry::Configurations;
 use crate::wire::configuration::limits::{self, details_bytes};
+use crate::wire::references;
 
 /// The largest number of configurations that one request may change.
 pub(crate) const MAX_AT_ONCE: usize = 10_000;
@@ -54,6 +56,8 @@ pub(crate) struct Publisher {
     /// The user that the request names. The history shows it if the caller has no login.
     pub(crate) named_user: Option<String>,
     pub(crate) checks: Checks,
+    /// Whether the change only brings back what has been there, as a rollback or an undo does.
+    pub(crate) goes_back: bool,
     /// The version of the configuration or value that the caller has been shown. Nothing changes if it has another one by now.
     pub(crate) seen: Option<u64>,
 }
@@ -69,6 +73,7 @@ pub(crate) enum Checks {
 }
 
 /// A text that a caller wants to publish. It is a variant if the details have a rule.
+#[derive(Clone)]
 pub(crate) struct Publication {
     pub(crate) key: Key,
     pub(crate) text: String,
@@ -162,21 +167,30 @@ pub(super) async fn packed(
     publications: Arc<[Publication]>,
 ) -> Result<(Vec<Draft>, Vec<NumberedPiece>)> {
     let is_small = publications.iter().map(|one| one.text.len()).sum::<usize>() <= SMALL_BYTES;
-    let work = move || pack(&publications);
-    if is_small { Ok(work()) } else { shared(app).workers.run(by.peer, work).await }
+    let (registry, refuses_slips) = (app.registry.clone(), hazards::are_refused(app, by));
+    let work = move || pack(registry.configurations(), &publications, refuses_slips);
+    if is_small { work() } else { shared(app).workers.run(by.peer, work).await? }
 }
 
-fn pack(publications: &[Publication]) -> (Vec<Draft>, Vec<NumberedPiece>) {
+fn pack(
+    table: &Configurations,
+    publications: &[Publication],
+    refuses_slips: bool,
+) -> Result<(Vec<Draft>, Vec<NumberedPiece>)> {
     let (mut drafts, mut pieces, mut packed) = (Vec::new(), Vec::new(), HashSet::default());
     for Publication { key, text, kind, details } in publications {
-        let details = reference::marked(details.clone(), text);
+        let stored_kind = table.kind_under(key, *kind, details);
+        if refuses_slips && let Some(flaw) = hazards::slip(table, key, stored_kind, text) {
+            return Err(check::refusal(key, &flaw));
+        }
+        let details = references::marked(details.clone(), stored_kind, key.data_id(), text);
         let (text, its_pieces) = Text::pack(text);
         if packed.insert(text.id) {
             pieces.extend(its_pieces);
         }
         drafts.push(Draft { key: key.clone(), content: Content { text, kind: *kind, details } });
     }
-    (drafts, pieces)
+    Ok((drafts, pieces))
 }
 
 /// Returns a draft that keeps no detail of the configuration that it replaces.
@@ -210,7 +224,7 @@ pub(super) async fn commit(
         return Err(Error::Input(format!("dataId and group may not begin or end with a blank: '{key}'")));
     }
     let mut approval = None;
-    if drafts.iter().any(|draft| draft.content.has_references()) {
+    if drafts.iter().any(|draft| check::is_needed(table, draft)) {
         // Other publications needn't carry the state of this check.
         let approved = approval.insert(Box::pin(check::approve(app, by, (&drafts, &pieces), &condition)).await?);
         guard.read.append(&mut approved.read);

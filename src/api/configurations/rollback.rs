@@ -73,6 +73,7 @@ pub(crate) fn plan(app: &App, admitted: &Admitted, key: &Key, target: Target, ha
 pub(crate) async fn roll_back(app: &App, by: &Publisher, key: Key, target: Target, condition: Condition) -> Result<()> {
     require(app, &by.admitted, Action::Write, &key)?;
     by.admitted.require_current()?;
+    let by = &Publisher { goes_back: true, ..by.clone() };
     change_with(app, || async {
         let guard = Guard::of_read([Expect::Version(key.clone(), app.registry.configurations().version(&key))]);
         let contents = contents(app, &by.admitted, &key, target)?;

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use super::listen::Listening;
 use super::preview::Preview;
-use super::publish::{Publisher, expect_md5, expect_traits};
+use super::publish::{Publisher, expect_md5};
 use super::{change_sets, check_readable, keep, require};
 use crate::api::values::check;
-use crate::api::values::rights::{Exposure, refuse_lockouts};
+use crate::api::values::outlook::{Outlook, refuse_lockouts};
 use crate::api::{Admitted, App, Guard, change_with};
 use crate::auth::access::Action;
 use crate::error::{Refusal, Result};
-use crate::model::configuration::variant::{BETA, Rule};
+use crate::model::configuration::variant::{self, BETA, Rule};
 use crate::model::configuration::{Condition, Configuration, ConfigurationChange, Content, Draft, Key, detail};
 use crate::model::guard::Expect;
 use crate::wire::change_set::Plan;
@@ -44,10 +44,9 @@ pub(crate) fn read_by(app: &App, listener: &Listening) -> Option<String> {
 
 /// Whether a listener would read the variant with this `rule`, if that were published now.
 pub(crate) fn would_reach(app: &App, rule: Rule<'_>, listener: &Listening) -> bool {
-    let (reader, name) = (listener.reader(), rule.name());
-    let wins = |other: Rule<'_>| other.name() != name && other.rank() < rule.rank() && other.matches(&reader);
     let others = app.registry.configurations().variants(&listener.key);
-    rule.matches(&reader) && !others.iter().filter_map(|other| other.content.rule()).any(wins)
+    let kept = others.iter().filter_map(|other| other.content.rule()).filter(|other| other.name() != rule.name());
+    variant::chosen(kept.chain([rule]), &listener.reader()) == Some(rule)
 }
 
 /// Gives a beta text its name, and so a history. Any other draft stays as it is.
@@ -65,8 +64,10 @@ pub(crate) async fn end(app: &App, by: &Publisher, key: Key, name: &str, conditi
     require(app, &by.admitted, Action::Write, &key)?;
     change_with(app, || async {
         let given = Vec::from_iter(expect_md5(&condition, &key, Some(name)));
-        let guard = Guard { given, read: vec![expect_traits(app, &key)] };
-        refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, Some(name), None)]).await?;
+        let mut outlook = Outlook::of(app.registry.configurations(), &key);
+        outlook.end(Some(name));
+        let guard = Guard { given, read: outlook.guard().to_vec() };
+        refuse_lockouts(app, by, &[outlook]).await?;
         by.run(app, guard, ConfigurationChange::EndVariant(key.clone(), name.into(), by.signature(app))).await.map(drop)
     })
     .await
@@ -106,7 +107,10 @@ pub(crate) async fn promote(app: &App, by: &Publisher, key: Key, name: &str, con
     let table = app.registry.configurations();
     change_with(app, || async {
         let mut guard = Guard::of_read([Expect::Version(key.clone(), table.version(&key))]);
-        refuse_lockouts(app, by, vec![Exposure::of_move(app, &key, None, Some(name))]).await?;
+        let mut outlook = Outlook::of(table, &key);
+        outlook.promote(name);
+        guard.read.extend_from_slice(outlook.guard());
+        refuse_lockouts(app, by, &[outlook]).await?;
         let Some(variant) = table.text(&key, Some(name)) else {
             // The command is refused, for the guard of its caller or else for the missing variant.
             let promotion =

@@ -2,20 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::check::{Trial, present};
-use super::rights::{self, Exposure, Readers};
-use super::{filling, namespace_of, table};
+use super::check::{Trial, dropped_secrets, secrets_in};
+use super::outlook::{self, Outlook};
+use super::{filling, hazards, namespace_of, rights, table, template_of};
 use crate::api::configurations::publish::{Publication, Publisher};
 use crate::api::configurations::{self, check_serving, may, require, texts};
 use crate::api::{Admitted, App};
 use crate::auth::access::{Access, Action, Names};
 use crate::error::{Error, Result};
 use crate::model::configuration::value::{Body, SHARED, ValueKey};
-use crate::model::configuration::{Configuration, Content, Key, Text, reference, variant};
-use crate::registry::{Known, Visible};
+use crate::model::configuration::{Configuration, Content, Key, Text};
+use crate::registry::{Configurations, Known};
 use crate::wire::configuration::limits;
 use crate::wire::references::{self, Filling};
-use crate::wire::syntax;
 use crate::wire::values::{Listed, MASK, Reference, Review, State};
 
 /// Returns what a name stands for, and its text unless that is secret.
@@ -54,6 +53,7 @@ pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Ve
             overridden: is_hidden(namespace),
             time_ms: modified.map(|by| by.time_ms()),
             user: modified.and_then(|by| by.user.as_deref()).map(str::to_owned),
+            has_previous: found.is_some_and(|(key, _)| table(app).previous(key).is_some()),
             version: found.map_or(0, |(_, known)| known.value.version),
             used_by: users
                 .get(name)
@@ -80,6 +80,23 @@ pub(crate) fn list(app: &App, admitted: &Admitted, namespace: &str) -> Result<Ve
     Ok(all)
 }
 
+/// Returns the removed values of a namespace and the removed shared ones, as far as the caller may bring them back. Each
+/// comes with whether it was secret.
+pub(crate) fn removed(app: &App, admitted: &Admitted, namespace: &str) -> Vec<(ValueKey, bool)> {
+    let mut all = table(app).all_previous();
+    all.retain(|(key, previous)| {
+        (key.is_shared() || key.namespace() == namespace)
+            && table(app).value(key).is_none()
+            && may_set(app, admitted, key.namespace(), previous.sealed().map(|_| key.name()))
+    });
+    all.into_iter().map(|(key, previous)| (key, previous.is_secret())).collect()
+}
+
+/// Whether any configuration keeps a value from being removed, even one that the caller may not read.
+pub(crate) fn is_in_use(app: &App, namespace: &str, name: &str) -> bool {
+    !table(app).users_of(&ValueKey::new(namespace, name)).is_empty()
+}
+
 /// Whether the caller may set plain values or secrets in a namespace. It only decides which buttons are shown.
 pub(crate) fn may_set(app: &App, admitted: &Admitted, namespace: &str, secret: Option<&str>) -> bool {
     match secret {
@@ -99,7 +116,7 @@ pub(crate) fn masked(app: &App, key: &Key, source: &Configuration) -> Result<Str
     if !source.content.has_references() {
         return Ok(text);
     }
-    let filled = references::read(syntax::language(source.content.kind, key.data_id()), &text).and_then(|template| {
+    let filled = template_of(key, &source.content, &text).and_then(|template| {
         let used = table(app).used_by(key.namespace(), &template, None);
         references::fill(&template, &text, &|name| match filling(&template, &used, name) {
             Filling::Secret(_) => Filling::Secret(Some(MASK)),
@@ -112,26 +129,43 @@ pub(crate) fn masked(app: &App, key: &Key, source: &Configuration) -> Result<Str
 /// Says what would become of the references in a text, and publishes nothing. Whoever may publish and read a key could
 /// see each plain value there anyway.
 pub(crate) async fn review(app: &App, by: &Publisher, publication: Publication) -> Result<Review> {
-    let Publication { key, text, kind, details } = publication;
-    [Action::Read, Action::Write].into_iter().try_for_each(|action| require(app, &by.admitted, action, &key))?;
+    let key = &publication.key;
+    [Action::Read, Action::Write].into_iter().try_for_each(|action| require(app, &by.admitted, action, key))?;
     by.admitted.require_current()?;
-    let present = present(app, &key, variant::name_in(&details));
-    let mut dropped: Vec<String> = present.iter().flat_map(Visible::secrets).map(ToString::to_string).collect();
-    if reference::find(&text).next().is_none() {
-        return Ok(Review { dropped, ..Review::default() });
+    limits::check_text(key, &publication.text)?;
+    let (registry, refuses_hazards) = (app.registry.clone(), hazards::are_refused(app, by));
+    let work = move || review_texts(registry.configurations(), publication, refuses_hazards);
+    let (review, outlook) = configurations::work(app, by.peer, work).await?;
+    Ok(Review { lockouts: outlook::lockouts(app, &[outlook]).await, ..review })
+}
+
+/// Returns the part of a review that needs no listeners, and what these would read.
+fn review_texts(table: &Configurations, publication: Publication, refuses_hazards: bool) -> (Review, Outlook) {
+    let dropped = dropped_secrets(table, &publication).into_iter().map(String::from).collect();
+    let Publication { key, text, kind, details } = publication;
+    let kind = table.kind_under(&key, kind, &details);
+    let details = references::marked(details, kind, key.data_id(), &text);
+    let content = Content { text: Text::of(text.as_bytes()), kind, details };
+    let mut review = Review { dropped, ..Review::default() };
+    let mut flaw = if refuses_hazards { hazards::slip(table, &key, kind, &text) } else { None };
+    let mut secrets = Vec::new();
+    if content.has_references() {
+        let trial = Trial::of(table, &key, &content, &text);
+        flaw = flaw.or(trial.outcome.clone().err());
+        if refuses_hazards && flaw.is_none() {
+            flaw = hazards::of_references(table, &key, &content, &text, &trial);
+        }
+        for (name, found) in trial.template.names.iter().zip(&trial.used) {
+            let (kind, text) = describe(found.as_ref());
+            review.references.push(Reference { name: name.to_string(), kind, text });
+        }
+        secrets = secrets_in(&trial.used);
     }
-    limits::check_text(&key, &text)?;
-    let (registry, tried, kind) = (app.registry.clone(), key.clone(), table(app).kind_under(&key, kind, &details));
-    let trial =
-        configurations::work(app, by.peer, move || Trial::of(registry.configurations(), &tried, kind, &text)).await?;
-    dropped.retain(|name| trial.outcome.is_ok() && !trial.template.uses(name));
-    let reference = |(name, found): (&str, &Option<_>)| {
-        let (kind, text) = describe(found.as_ref());
-        Reference { name: name.to_owned(), kind, text }
-    };
-    let references = trial.template.names.iter().map(|name| &**name).zip(&trial.used).map(reference).collect();
-    let content = Content { text: Text::of(b""), kind, details };
-    let readers = if content.variant().is_some() { Readers::ByRule(content) } else { Readers::Of(None) };
-    let lockouts = rights::lockouts(app, vec![Exposure { key, readers, secrets: trial.secrets() }]).await;
-    Ok(Review { references, refusal: trial.outcome.err().map(|flaw| flaw.to_string()), dropped, lockouts })
+    if let Some(flaw) = flaw {
+        review.refusal = Some(flaw.to_string());
+        review.dropped.clear();
+    }
+    let mut outlook = Outlook::of(table, &key);
+    outlook.publish(content, secrets);
+    (review, outlook)
 }

@@ -1,15 +1,15 @@
-//! The use cases that set, remove and reseal values.
+//! The use cases that set and remove values, and that bring their previous texts back.
 
 use std::sync::Arc;
 
-use super::check::Trial;
-use super::rights::{self, Exposure, Readers};
-use super::{key_of, table};
+use super::check::{Trial, secrets_in};
+use super::outlook::{self, Outlook};
+use super::{hazards, key_changes, key_of, rights, table};
 use crate::api::configurations::publish::{Checks, Promise, Publisher};
-use crate::api::configurations::{self, may, prune, require_access};
+use crate::api::configurations::{self, may, prune};
 use crate::api::{Admitted, App, Guard, change_with, current};
 use crate::auth::Area;
-use crate::auth::access::{ADMIN, Action, Names};
+use crate::auth::access::Action;
 use crate::error::{Error, Result};
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, SHARED, Value, ValueKey};
@@ -17,7 +17,7 @@ use crate::model::configuration::{ConfigurationChange, Key, Signature};
 use crate::model::guard::Expect;
 use crate::model::plural::some_of;
 use crate::registry::{Configurations, Known, value_weight};
-use crate::wire::values::{OPEN_TO_ALL, Resealed, Set, Setting, WAS_PLAIN};
+use crate::wire::values::{OPEN_TO_ALL, Set, Setting, WAS_PLAIN};
 
 /// Gives a value a new text, which all its configurations get in one step.
 pub(crate) async fn set(app: &App, by: &Publisher, setting: &Setting) -> Result<Set> {
@@ -28,23 +28,90 @@ pub(crate) async fn set(app: &App, by: &Publisher, setting: &Setting) -> Result<
     if setting.secret && key.is_shared() {
         return Err(Error::Input("a shared value can't be secret; set the secret in each namespace".into()));
     }
-    change_with(app, || try_to_set(app, by, &key, setting)).await
+    change_with(app, || async {
+        current::require(app).await?;
+        let _turn = app.values.turn.write().await;
+        give_text(app, by, Present::read(app, by, &key).await?, &setting.text, setting.secret).await
+    })
+    .await
 }
 
-/// Returns the guard for a change of a value. This must be called before anything else about the value is read.
-async fn guard_of(app: &App, by: &Publisher, key: &ValueKey) -> Result<Guard> {
-    let (registry, changed) = (app.registry.clone(), key.clone());
-    let uses = configurations::work(app, by.peer, move || registry.configurations().version_of_uses(&changed)).await?;
-    let given = Vec::from_iter(by.seen.map(|seen| Expect::Value(key.clone(), seen)));
-    Ok(Guard { given, read: vec![Expect::Uses(key.clone(), uses)] })
+/// Gives a value its previous text again, also after its removal. The present text becomes the previous one.
+pub(crate) async fn undo(app: &App, by: &Publisher, namespace: &str, name: &str) -> Result<Set> {
+    let key = key_of(namespace, name)?;
+    let by = &Publisher { goes_back: true, ..by.clone() };
+    change_with(app, || async {
+        current::require(app).await?;
+        let _turn = app.values.turn.write().await;
+        let mut present = Present::read(app, by, &key).await?;
+        let Some(previous) = present.previous.take() else {
+            rights::require_knowledge(app, &by.admitted, &key)?;
+            return Err(Error::Input(format!("the value {key} has no previous text")));
+        };
+        for value in present.value.iter().map(|known| &known.value).chain([&previous]) {
+            rights::require_write(app, &by.admitted, &key, value.is_secret())?;
+        }
+        let text = match &previous.body {
+            Body::Plain(text) => Some(text.to_string()),
+            Body::Secret(sealed) => app.values.keys().open(&key, sealed),
+        };
+        let lack = || Error::Input(format!("this node lacks the key of the previous text of {key}"));
+        give_text(app, by, present, &text.ok_or_else(lack)?, previous.is_secret()).await
+    })
+    .await
 }
 
-async fn try_to_set(app: &App, by: &Publisher, key: &ValueKey, Setting { text, secret, .. }: &Setting) -> Result<Set> {
-    current::require(app).await?;
-    let _turn = app.values.turn.write().await;
-    let guard = guard_of(app, by, key).await?;
-    let old = table(app).value(key).map(|known| known.value);
-    let is_secret = *secret || old.as_ref().is_some_and(|old| old.is_secret());
+/// What is stored under the key of a value before it changes.
+struct Present<'k> {
+    key: &'k ValueKey,
+    value: Option<Known>,
+    previous: Option<Arc<Value>>,
+    /// This covers both, and all that a new text is checked against.
+    guard: Guard,
+}
+
+impl<'k> Present<'k> {
+    /// This must be called before anything else about the value is read.
+    async fn read(app: &App, by: &Publisher, key: &'k ValueKey) -> Result<Self> {
+        let (registry, changed) = (app.registry.clone(), key.clone());
+        let work = move || registry.configurations().version_of_uses(&changed);
+        let uses = Expect::Uses(key.clone(), configurations::work(app, by.peer, work).await?);
+        let value = table(app).value(key);
+        let previous = table(app).previous(key);
+        let read = [uses].into_iter().chain(expect_both(key, value.as_ref(), previous.as_deref())).collect();
+        let given = Vec::from_iter(by.seen.map(|seen| Expect::Value(key.clone(), seen)));
+        Ok(Self { key, value, previous, guard: Guard { given, read } })
+    }
+
+    /// Returns the previous text after a change to `new`. A second run of the same change must not push out the text that
+    /// the first one has replaced. And a secret must not stay behind unencrypted, although it was plain until now.
+    fn previous_after(&self, app: &App, new: Option<&Known>) -> Result<Option<Arc<Value>>> {
+        let is_repeated = self.value.as_ref().zip(new).is_some_and(|(old, new)| old.text == new.text);
+        let old = self.value.as_ref().map(|old| old.value.clone());
+        let kept = if is_repeated { self.previous.clone().or(old) } else { old.or_else(|| self.previous.clone()) };
+        match kept.as_deref() {
+            Some(kept @ Value { body: Body::Plain(text), .. }) if new.is_some_and(|new| new.value.is_secret()) => {
+                let body = Body::Secret(app.values.keys().seal(self.key, text)?);
+                Ok(Some(Arc::new(Value { body, ..kept.clone() })))
+            }
+            _ => Ok(kept),
+        }
+    }
+}
+
+/// Expects a value and its previous text to stay as they have been read.
+pub(super) fn expect_both(key: &ValueKey, value: Option<&Known>, previous: Option<&Value>) -> [Expect; 2] {
+    [
+        Expect::Value(key.clone(), value.map_or(0, |known| known.value.version)),
+        Expect::Previous(key.clone(), previous.map_or(0, |previous| previous.version)),
+    ]
+}
+
+/// Sets a value. It becomes a secret if it `is_secret`, and a secret stays one.
+async fn give_text(app: &App, by: &Publisher, present: Present<'_>, text: &str, is_secret: bool) -> Result<Set> {
+    let key = present.key;
+    let old = present.value.as_ref().map(|known| known.value.clone());
+    let is_secret = is_secret || old.as_ref().is_some_and(|old| old.is_secret());
     rights::require_write(app, &by.admitted, key, is_secret)?;
     let mut warnings = Vec::new();
     if is_secret && table(app).value_named(key.namespace(), key.name()).is_some_and(|(_, old)| !old.value.is_secret()) {
@@ -54,28 +121,28 @@ async fn try_to_set(app: &App, by: &Publisher, key: &ValueKey, Setting { text, s
     if is_secret && !app.auth.guards(Area::Clients) {
         warnings.push(OPEN_TO_ALL.into());
     }
-    let body = if is_secret { sealed(app, key, text)? } else { Body::Plain(text.as_str().into()) };
+    if is_secret && text.is_empty() {
+        return Err(Error::Input("a secret can't be empty".into()));
+    }
+    let body = if is_secret { sealed(app, key, text)? } else { Body::Plain(text.into()) };
     if old.as_ref().is_none_or(|old| old.body != body) {
         let value = Arc::new(new_value(body, old.as_deref(), by.signature(app))?);
-        replace(app, by, key, Some(Known { value, text: Some(text.as_str().into()) }), guard).await?;
+        replace(app, by, present, Some(Known { value, text: Some(text.into()) })).await?;
     }
     let mut users: Vec<Key> = table(app).users_of(key).into_iter().map(|(user, _)| user).collect();
     users.dedup();
     Ok(Set { secret: is_secret, configurations: users.len(), warnings })
 }
 
-fn new_value(body: Body, old: Option<&Value>, by: Signature) -> Result<Value> {
+pub(super) fn new_value(body: Body, old: Option<&Value>, by: Signature) -> Result<Value> {
     let random = getrandom::u64().map_err(|error| Error::Unavailable(format!("no random number: {error}")))?;
     // Programs that edit a backup read numbers of 53 bits exactly.
     Ok(Value { body, version: random >> 11, created: old.map_or(&by, |old| &old.created).clone(), modified: by })
 }
 
 /// Encrypts a secret with the first key, if most members have that.
-fn sealed(app: &App, key: &ValueKey, text: &str) -> Result<Body> {
-    if text.is_empty() {
-        return Err(Error::Input("a secret can't be empty".into()));
-    }
-    let id = app.values.keys.first_id()?;
+pub(super) fn sealed(app: &App, key: &ValueKey, text: &str) -> Result<Body> {
+    let id = key_changes::first_id(app)?;
     let others = app.members.counted();
     let has_key = |address: &String| {
         let link = app.cluster.as_ref().and_then(|cluster| cluster.peers().links.get(address));
@@ -84,59 +151,72 @@ fn sealed(app: &App, key: &ValueKey, text: &str) -> Result<Body> {
     let lacking: Vec<String> = others.iter().map(|member| member.address()).filter(|one| !has_key(one)).collect();
     if lacking.len() * 2 > others.len() {
         return Err(Error::Input(format!(
-            "a secret needs a majority of members with its key; give this member's first key to {}",
+            "a secret needs a majority of members with its key; give this member's first key to {}, and reload them",
             lacking.join(", ")
         )));
     }
-    app.values.keys.seal(key, text).map(Body::Secret)
+    app.values.keys().seal(key, text).map(Body::Secret)
 }
 
 /// Stores or removes a value, if all its configurations can take that.
-async fn replace(app: &App, by: &Publisher, key: &ValueKey, new: Option<Known>, guard: Guard) -> Result<()> {
-    let (registry, changed, known, quota) = (app.registry.clone(), key.clone(), new.clone(), app.quota().bytes);
-    let work = move || try_users(registry.configurations(), &changed, known.as_ref(), quota);
-    let (growth, exposures) = configurations::work(app, by.peer, work)
+async fn replace(app: &App, by: &Publisher, present: Present<'_>, new: Option<Known>) -> Result<()> {
+    let key = present.key;
+    let (registry, changed, known) = (app.registry.clone(), key.clone(), new.clone());
+    let (refuses_hazards, quota) = (hazards::are_refused(app, by), app.quota().bytes);
+    let work = move || try_users(registry.configurations(), &changed, known.as_ref(), refuses_hazards, quota);
+    let (growth, outlooks) = configurations::work(app, by.peer, work)
         .await?
         .map_err(|(user, flaw)| Error::Input(format!("{}: {flaw}", shown(app, &by.admitted, &user))))?;
     let _promise = Promise::make(app, growth, 0)?;
-    rights::refuse_lockouts(app, by, exposures).await?;
-    by.run(app, guard, ConfigurationChange::PutValue(key.clone(), new.map(|known| known.value))).await?;
-    prune::make_room(app, growth).await;
+    outlook::refuse_lockouts(app, by, &outlooks).await?;
+    let previous = present.previous_after(app, new.as_ref())?;
+    let weight = |previous: &Option<Arc<Value>>| previous.as_ref().map_or(0, |one| value_weight(key, one));
+    let added = (growth + weight(&previous)).saturating_sub(weight(&present.previous));
+    let change = ConfigurationChange::ReplaceValue { key: key.clone(), value: new.map(|known| known.value), previous };
+    by.run(app, present.guard, change).await?;
+    prune::make_room(app, added).await;
     Ok(())
 }
 
-/// Fills the users of a value with its `new` text. Returns how much more of the quota all that takes, and who gets
-/// secrets. It stops as soon as the growth is above the `quota`.
+/// Fills the users of a value with its `new` text. Returns how much more of the quota all that takes, and what their
+/// listeners get. It stops as soon as the growth is above the `quota`.
 fn try_users(
     table: &Configurations,
     key: &ValueKey,
     new: Option<&Known>,
+    refuses_hazards: bool,
     quota: usize,
-) -> Result<(usize, Vec<Exposure>), (Key, Flaw)> {
+) -> Result<(usize, Vec<Outlook>), (Key, Flaw)> {
     let mut taken = new.map_or(0, |new| value_weight(key, &new.value));
     let mut freed = table.value(key).map_or(0, |old| value_weight(key, &old.value));
-    let mut exposures = Vec::new();
+    let mut outlooks = Vec::new();
     for (user, old) in table.users_of(key) {
         let content = &old.source.content;
         let Ok(source) = table.source_text(&content.text) else { continue };
-        let trial = Trial::with(table, &user, content.kind, (&source, old.template.clone()), Some((key, new)));
-        match &trial.outcome {
-            Ok(bytes) => taken += bytes,
-            // A text may lack several values, and they are set one after the other.
-            Err(flaw) if old.outcome.is_err() && !flaw.is_caused_by(key.name()) => {}
-            Err(flaw) => return Err((user, flaw.clone())),
+        let trial_with = |changed| Trial::with(table, &user, content.kind, (&source, old.template.clone()), changed);
+        let trial = trial_with(Some((key, new)));
+        // A text may lack several values, and they are set one after the other.
+        if let Err(flaw) = &trial.outcome
+            && (old.outcome.is_ok() || flaw.is_caused_by(key.name()))
+        {
+            return Err((user, flaw.clone()));
         }
+        let hazards_of = |trial: &Trial| trial.hazards(&user, content.kind, &source);
+        if refuses_hazards && let Some(flaw) = hazards::first_new(hazards_of(&trial), || hazards_of(&trial_with(None)))
+        {
+            return Err((user, flaw));
+        }
+        taken += trial.weight();
         freed += old.size();
         if taken > freed + quota {
             break;
         }
-        exposures.push(Exposure {
-            key: user,
-            readers: Readers::Of(content.variant().map(Into::into)),
-            secrets: trial.secrets(),
-        });
+        let secrets = secrets_in(&trial.used);
+        if *secrets != *old.secrets {
+            outlook::last_of(&mut outlooks, table, &user).publish(content.clone(), secrets);
+        }
     }
-    Ok((taken.saturating_sub(freed), exposures))
+    Ok((taken.saturating_sub(freed), outlooks))
 }
 
 /// Names a configuration in an error. Whoever only looks after a secret needn't have a right to its configurations.
@@ -155,13 +235,11 @@ pub(crate) async fn remove(app: &App, by: &Publisher, namespace: &str, name: &st
 async fn try_to_remove(app: &App, by: &Publisher, key: &ValueKey) -> Result<bool> {
     current::require(app).await?;
     let _turn = app.values.turn.write().await;
-    let guard = guard_of(app, by, key).await?;
-    let old = table(app).value(key);
-    let is_secret = old.as_ref().is_some_and(|old| old.value.is_secret());
-    if old.is_none() && rights::may_know(app, &by.admitted, key.namespace(), key.name()) {
-        return Ok(false);
-    }
-    rights::require_write(app, &by.admitted, key, is_secret)?;
+    let present = Present::read(app, by, key).await?;
+    let Some(old) = &present.value else {
+        return rights::require_knowledge(app, &by.admitted, key).map(|()| false);
+    };
+    rights::require_write(app, &by.admitted, key, old.value.is_secret())?;
     let has_successor = !key.is_shared() && table(app).value(&ValueKey::new(SHARED, key.name())).is_some();
     let mut users: Vec<_> = table(app).users_of(key).iter().map(|(user, _)| shown(app, &by.admitted, user)).collect();
     users.dedup();
@@ -171,62 +249,23 @@ async fn try_to_remove(app: &App, by: &Publisher, key: &ValueKey) -> Result<bool
         let remedy = if has_successor { ", or use --force or force=true to give them the shared value" } else { "" };
         return Err(Error::Input(format!("{name} is in use by {users}; remove these references first{remedy}")));
     }
-    replace(app, by, key, None, guard).await.map(|()| old.is_some())
-}
-
-/// Encrypts all secrets with the first key. Applications notice nothing. Only an admin may do that.
-pub(crate) async fn reseal(app: &App, by: &Publisher) -> Result<Resealed> {
-    require_access(app, &by.admitted, ADMIN, || Names::group("*", "*"))?;
-    current::require(app).await?;
-    let first = app.values.keys.first_id()?;
-    let mut done = Resealed::default();
-    let is_due = |known: &Known| known.text.is_none() || known.value.sealed().is_some_and(|sealed| sealed.key != first);
-    for (key, known) in table(app).secrets(is_due) {
-        if known.text.is_none() {
-            done.lacking_key.push(key.to_string());
-            continue;
-        }
-        let anew = |now: Option<Known>| {
-            let Some(Known { value, text: Some(text) }) = now.filter(|now| now.value.is_secret()) else {
-                return Ok(None);
-            };
-            let Value { body, version, .. } = new_value(sealed(app, &key, &text)?, None, value.modified.clone())?;
-            Ok(Some(Value { body, version, ..(*value).clone() }))
-        };
-        put(app, by, &key, anew).await?;
-        done.resealed += 1;
-    }
-    Ok(done)
+    replace(app, by, present, None).await.map(|()| true)
 }
 
 /// Stores the values of a backup that this node lacks. Secrets stay encrypted as they are, so that needs no key.
 pub(in crate::api) async fn preload(app: &App, by: &Publisher, values: &[(ValueKey, Arc<Value>)]) -> Result<()> {
     for (key, value) in values {
-        let copy = |now: Option<Known>| match now {
-            Some(_) => Ok(None),
-            None => new_value(value.body.clone(), None, by.signature(app)).map(Some),
-        };
         let _promise = Promise::make(app, value_weight(key, value), 0)?;
-        put(app, by, key, copy).await?;
+        change_with(app, || async {
+            current::require(app).await?;
+            if table(app).value(key).is_some() {
+                return Ok(());
+            }
+            let copy = Arc::new(new_value(value.body.clone(), None, by.signature(app))?);
+            let guard = Guard::of_read([Expect::Value(key.clone(), 0)]);
+            by.run(app, guard, ConfigurationChange::PutValue(key.clone(), Some(copy))).await.map(drop)
+        })
+        .await?;
     }
     Ok(())
-}
-
-/// Stores what `make` makes of the present value, if anything, without a look at its configurations.
-async fn put(
-    app: &App,
-    by: &Publisher,
-    key: &ValueKey,
-    make: impl Fn(Option<Known>) -> Result<Option<Value>>,
-) -> Result<()> {
-    change_with(app, || async {
-        current::require(app).await?;
-        let _turn = app.values.turn.write().await;
-        let present = table(app).value(key);
-        let guard =
-            Guard::of_read([Expect::Value(key.clone(), present.as_ref().map_or(0, |known| known.value.version))]);
-        let Some(value) = make(present)? else { return Ok(()) };
-        by.run(app, guard, ConfigurationChange::PutValue(key.clone(), Some(Arc::new(value)))).await.map(drop)
-    })
-    .await
 }

@@ -1,20 +1,21 @@
 //! Checks the references of texts before they are published.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use tokio::sync::RwLockReadGuard;
 
-use super::rights::{self, Exposure, Readers};
-use super::{filling, table};
+use super::outlook::{self, Outlook};
+use super::{filling, hazards, table, template_of};
 use crate::api::configurations::publish::{Checks, Publication, Publisher, expect_current};
 use crate::api::{App, configurations, current};
 use crate::error::{Error, Result};
-use crate::model::configuration::reference::{self, Flaw, Template};
+use crate::model::configuration::reference::{self, Flaw, Hazard, Template};
 use crate::model::configuration::value::{SHARED, ValueKey};
-use crate::model::configuration::{Condition, Draft, Key, Kind, NumberedPiece, Piece, TextId, variant};
+use crate::model::configuration::{Condition, Content, Draft, Key, Kind, NumberedPiece, Piece, Text, TextId, variant};
+use crate::model::format::ENCODINGS;
 use crate::model::guard::Expect;
-use crate::registry::{Changed, Configurations, Used, Visible};
+use crate::registry::{Changed, Configurations, Used};
 use crate::wire::references::{self, trial};
 use crate::wire::syntax;
 
@@ -27,10 +28,10 @@ pub(in crate::api) struct Trial {
 }
 
 impl Trial {
-    /// Fills a new source. Unless that is small, this is slow work.
-    pub(in crate::api) fn of(table: &Configurations, key: &Key, kind: Kind, source: &str) -> Self {
-        match references::read(syntax::language(kind, key.data_id()), source) {
-            Ok(template) => Self::with(table, key, kind, (source, Arc::new(template)), None),
+    /// Fills the `source` of a new `content`. Unless that is small, this is slow work.
+    pub(in crate::api) fn of(table: &Configurations, key: &Key, content: &Content, source: &str) -> Self {
+        match template_of(key, content, source) {
+            Ok(template) => Self::with(table, key, content.kind, (source, Arc::new(template)), None),
             Err(flaw) => Self { template: Arc::default(), used: Box::default(), outcome: Err(flaw) },
         }
     }
@@ -54,14 +55,37 @@ impl Trial {
         Self { template, used, outcome }
     }
 
-    pub(super) fn secrets(&self) -> Vec<Box<str>> {
-        self.used
-            .iter()
-            .flatten()
-            .filter(|(_, known)| known.value.is_secret())
-            .map(|(key, _)| key.name().into())
-            .collect()
+    /// Returns what the source would count for in the quota.
+    pub(super) fn weight(&self) -> usize {
+        self.outcome.as_ref().map_or(0, |bytes| *bytes) + self.template.weight()
     }
+
+    pub(super) fn hazards(&self, key: &Key, kind: Kind, source: &str) -> Vec<Hazard> {
+        let value = |name: &str| filling(&self.template, &self.used, name);
+        references::hazards::of_references(kind, key.data_id(), &self.template, source, &value)
+    }
+}
+
+pub(super) fn secrets_in(used: &Used) -> Vec<Box<str>> {
+    used.iter().flatten().filter(|(_, known)| known.value.is_secret()).map(|(key, _)| key.name().into()).collect()
+}
+
+/// Returns the versions of the values that a text of `key` is filled with, and 0 for those that were looked for in vain.
+pub(super) fn versions_in(key: &Key, template: &Template, used: &Used) -> impl Iterator<Item = (ValueKey, u64)> {
+    template.names.iter().zip(used).flat_map(|(name, found)| {
+        let absent = |namespace| (ValueKey::new(namespace, name), 0);
+        match found.as_ref().map(|(value, known)| (value.clone(), known.value.version)) {
+            Some(shared) if shared.0.is_shared() => vec![absent(key.namespace()), shared],
+            Some(own) => vec![own],
+            None => vec![absent(key.namespace()), absent(SHARED)],
+        }
+    })
+}
+
+/// Whether a publication has to be [approved](approve). A variant without references may still send some of its readers
+/// to a text that has them.
+pub(in crate::api) fn is_needed(table: &Configurations, Draft { key, content }: &Draft) -> bool {
+    content.has_references() || content.variant().is_some() && !table.filled_of(key).is_empty()
 }
 
 /// The proof that the references of a publication have been checked.
@@ -73,7 +97,7 @@ pub(in crate::api) struct Approval<'a> {
     _turn: RwLockReadGuard<'a, ()>,
 }
 
-/// Fails unless applications can read all `drafts` with references. Their texts are among the `pieces`, or stored.
+/// Fails unless the present listeners can read all `drafts` exactly. Their texts are among the `pieces`, or stored.
 pub(in crate::api) async fn approve<'a>(
     app: &'a App,
     by: &Publisher,
@@ -85,7 +109,7 @@ pub(in crate::api) async fn approve<'a>(
     let spares_existing = matches!(condition, Condition::Skip | Condition::Abort);
     let mut read = Vec::new();
     let mut published = Vec::new();
-    for draft in drafts.iter().filter(|draft| draft.content.has_references()) {
+    for draft in drafts.iter().filter(|draft| is_needed(table(app), draft)) {
         let Draft { key, content } = draft;
         let current = table(app).current(key);
         let is_spared = spares_existing && current.is_some();
@@ -99,95 +123,123 @@ pub(in crate::api) async fn approve<'a>(
     }
     let mut carried: HashMap<TextId, Vec<Piece>> = HashMap::new();
     pieces.iter().for_each(|(id, _, piece)| carried.entry(*id).or_default().push(piece.clone()));
-    let (registry, checks, quota) = (app.registry.clone(), by.checks, app.quota().bytes);
-    let work = move || try_all(registry.configurations(), published, &carried, checks, quota);
-    let Trials { growth, exposures, versions } = configurations::work(app, by.peer, work).await??;
-    rights::refuse_lockouts(app, by, exposures).await?;
+    let registry = app.registry.clone();
+    let rules = Rules {
+        takes_flaws: by.checks == Checks::Preload,
+        refuses_hazards: hazards::are_refused(app, by),
+        quota: app.quota().bytes,
+    };
+    let work = move || try_all(registry.configurations(), published, &carried, rules);
+    let Trials { growth, outlooks, versions } = configurations::work(app, by.peer, work).await??;
+    outlook::refuse_lockouts(app, by, &outlooks).await?;
+    read.extend(outlooks.iter().flat_map(Outlook::guard).cloned());
     read.extend(versions.into_iter().map(|(key, version)| Expect::Value(key, version)));
     Ok(Approval { read, growth, _turn: turn })
 }
 
+/// What sources are held to.
+#[derive(Clone, Copy)]
+struct Rules {
+    takes_flaws: bool,
+    refuses_hazards: bool,
+    /// The quota in bytes.
+    quota: usize,
+}
+
 /// What would become of several sources.
 struct Trials {
-    /// How much more of the quota their filled texts take, in bytes.
+    /// How much more of the quota they take when they are filled, in bytes.
     growth: usize,
-    exposures: Vec<Exposure>,
+    outlooks: Vec<Outlook>,
     /// The values that they were filled with, and with 0 those that were looked for in vain.
     versions: BTreeMap<ValueKey, u64>,
 }
 
-/// Fills all `drafts`, but stops as soon as their growth is above the `quota`.
+/// Fills all `drafts`, but stops as soon as their growth is above the quota.
 fn try_all(
     table: &Configurations,
     drafts: Vec<Draft>,
     carried: &HashMap<TextId, Vec<Piece>>,
-    checks: Checks,
-    quota: usize,
+    rules: Rules,
 ) -> Result<Trials> {
     let mut taken = 0;
     let mut freed = 0;
-    let mut exposures = Vec::new();
+    let mut outlooks = Vec::new();
     let mut versions = BTreeMap::new();
-    for draft in drafts {
-        let (key, text) = (&draft.key, &draft.content.text);
-        let unpacked = carried.get(&text.id).and_then(|pieces| String::from_utf8(text.unpack(pieces)?).ok());
-        let source = unpacked.map_or_else(|| table.source_text(text), Ok).map_err(|flaw| refusal(key, &flaw))?;
-        let trial = Trial::of(table, key, table.kind_under(key, draft.content.kind, &draft.content.details), &source);
-        match &trial.outcome {
-            Ok(bytes) => taken += bytes,
-            Err(_) if checks == Checks::Preload => {}
-            Err(flaw) => return Err(refusal(key, flaw)),
-        }
-        for (name, found) in trial.template.names.iter().zip(&trial.used) {
-            for key in [key.namespace(), SHARED].map(|namespace| ValueKey::new(namespace, name)) {
-                let used = found.as_ref().filter(|(used, _)| *used == key);
-                // If a value changes between two drafts, its first version fails the guard.
-                versions.entry(key).or_insert(used.map_or(0, |(_, known)| known.value.version));
-                if used.is_some() {
-                    break;
-                }
+    for Draft { key, mut content } in drafts {
+        content.kind = table.kind_under(&key, content.kind, &content.details);
+        let mut secrets = Vec::new();
+        if content.has_references() {
+            let text = &content.text;
+            let unpacked = carried.get(&text.id).and_then(|pieces| String::from_utf8(text.unpack(pieces)?).ok());
+            let source = unpacked.map_or_else(|| table.source_text(text), Ok).map_err(|flaw| refusal(&key, &flaw))?;
+            let trial = Trial::of(table, &key, &content, &source);
+            if let Err(flaw) = &trial.outcome
+                && !rules.takes_flaws
+            {
+                return Err(refusal(&key, flaw));
             }
+            if rules.refuses_hazards
+                && let Some(flaw) = hazards::of_references(table, &key, &content, &source, &trial)
+            {
+                return Err(refusal(&key, &flaw));
+            }
+            for (value, version) in versions_in(&key, &trial.template, &trial.used) {
+                // If a value changes between two drafts, its first version fails the guard.
+                versions.entry(value).or_insert(version);
+            }
+            taken += trial.weight();
+            secrets = secrets_in(&trial.used);
         }
-        let replaced =
-            table.filled_of(key).into_iter().find(|old| old.source.content.variant() == draft.content.variant());
+        let replaced = table.filled_of(&key).into_iter().find(|old| old.source.content.variant() == content.variant());
         freed += replaced.map_or(0, |old| old.size());
-        if taken > freed + quota {
+        if taken > freed + rules.quota {
             break;
         }
-        let readers =
-            if draft.content.variant().is_some() { Readers::ByRule(draft.content) } else { Readers::Of(None) };
-        exposures.push(Exposure { key: draft.key, readers, secrets: trial.secrets() });
+        outlook::last_of(&mut outlooks, table, &key).publish(content, secrets);
     }
-    Ok(Trials { growth: taken.saturating_sub(freed), exposures, versions })
+    Ok(Trials { growth: taken.saturating_sub(freed), outlooks, versions })
 }
 
-fn refusal(key: &Key, flaw: &Flaw) -> Error {
+pub(in crate::api) fn refusal(key: &Key, flaw: &Flaw) -> Error {
     Error::Input(format!("{key}: {flaw}"))
 }
 
-/// Returns the text that a publication of a `variant`, or of the current text, takes the place of.
-pub(super) fn present(app: &App, key: &Key, variant: Option<&str>) -> Option<Visible> {
-    table(app).visible_as(key, variant).or_else(|| table(app).visible_as(key, None))
+/// Returns the secrets that a publication drops the references to. A tool that writes back what it has read does so, and
+/// its text has the secret itself. It may have read the text that it replaces, or any variant. This is slow work.
+pub(super) fn dropped_secrets(table: &Configurations, new: &Publication) -> Vec<Box<str>> {
+    let Publication { key, text, kind, details } = new;
+    let present = table.text(key, variant::name_in(details)).or_else(|| table.current(key));
+    if present.as_ref().is_some_and(|present| present.content.text == Text::of(text.as_bytes())) {
+        return Vec::new();
+    }
+    let mut dropped = BTreeSet::new();
+    for filled in table.filled_of(key).iter().filter(|filled| !filled.secrets.is_empty()) {
+        let read = &filled.source.content;
+        if read.variant().is_none() && present.as_ref().is_some_and(|present| present.content.variant().is_some()) {
+            continue;
+        }
+        // Such a tool seldom names the type, but its text has the comments of the one that it has read.
+        let language = syntax::language(if *kind == Kind::Text { read.kind } else { *kind }, key.data_id());
+        let template = references::read(language, ENCODINGS, text);
+        let is_kept = |name: &str| match &template {
+            Ok(template) => template.uses(name),
+            Err(_) => reference::names(text).any(|found| found == name),
+        };
+        dropped.extend(filled.secrets.iter().filter(|name| !is_kept(name)).cloned());
+    }
+    dropped.into_iter().collect()
 }
 
-/// Fails if a publication drops the reference to a secret. A tool that writes back what it has read does so, and its
-/// text has the secret itself.
+/// Fails if a publication that is not forced has [`dropped_secrets`].
 pub(in crate::api) async fn require_kept_secrets(app: &App, by: &Publisher, new: &Publication) -> Result<()> {
-    let Publication { key, text, kind, details } = new;
-    let filled = table(app).filled_of(key);
-    if by.checks != Checks::All || filled.iter().all(|filled| filled.secrets.is_empty()) {
+    let key = &new.key;
+    if by.checks != Checks::All || table(app).filled_of(key).iter().all(|filled| filled.secrets.is_empty()) {
         return Ok(());
     }
-    let Some(present) = present(app, key, variant::name_in(details)) else { return Ok(()) };
-    // Such a tool seldom names the type, but its text has the comments of the present one.
-    let kind = if *kind == Kind::Text { present.source().content.kind } else { *kind };
-    let (language, source) = (syntax::language(kind, key.data_id()), text.clone());
-    let template = configurations::work(app, by.peer, move || references::read(language, &source)).await?;
-    let is_kept = |name: &str| match &template {
-        Ok(template) => template.uses(name),
-        Err(_) => reference::find(text).any(|(_, found)| found == Some(name)),
-    };
-    present.secrets().iter().find(|name| !is_kept(name)).map_or(Ok(()), |name| {
+    let (registry, new) = (app.registry.clone(), new.clone());
+    let dropped = configurations::work(app, by.peer, move || dropped_secrets(registry.configurations(), &new)).await?;
+    dropped.first().map_or(Ok(()), |name| {
         Err(Error::Input(format!(
             "{key}: the new text drops the reference to the secret {name}, so it may have the secret itself; edit the \
              source, which `nacre configs get` prints, or publish with force=true"

@@ -27,24 +27,13 @@ impl Keys {
         self.0.iter().map(|(id, _)| *id)
     }
 
-    fn first(&self) -> Result<&(KeyId, LessSafeKey)> {
-        self.0.first().ok_or_else(|| {
-            Error::Input(
-                "this node has no key for secrets; run `openssl rand -base64 32 > conf/secrets.key` in its home directory, or \
-                 set NACRE_SECRETS_KEY to such a key, and restart it"
-                    .into(),
-            )
-        })
-    }
-
-    /// Returns the id of the key that encrypts.
-    pub(super) fn first_id(&self) -> Result<KeyId> {
-        self.first().map(|(id, _)| *id)
+    pub(super) fn has(&self, id: KeyId) -> bool {
+        self.ids().any(|own| own == id)
     }
 
     pub(super) fn seal(&self, name: &ValueKey, text: &str) -> Result<Sealed> {
-        let (id, cipher) = self.first()?;
         let failed = || Error::Unavailable("the secret can't be encrypted".into());
+        let (id, cipher) = self.0.first().ok_or_else(failed)?;
         let (mut nonce, mut bytes) = ([0; NONCE_LEN], text.as_bytes().to_vec());
         getrandom::fill(&mut nonce).map_err(|_| failed())?;
         let bound = Aad::from(name.as_str());

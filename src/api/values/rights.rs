@@ -1,22 +1,19 @@
-//! Decides who may use values and secrets, and keeps listeners from being locked out of a text unnoticed.
+//! Decides who may use values and secrets, and reports the listeners that are locked out of a text.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
 use super::table;
 use super::troubles::first_sentences;
-use crate::api::configurations::listen::Listening;
-use crate::api::configurations::publish::{Checks, Publisher};
-use crate::api::configurations::{require_access, variants};
-use crate::api::survey::{self, Question};
+use crate::api::configurations::require_access;
 use crate::api::{Admitted, App};
 use crate::auth::Area;
 use crate::auth::access::{Access, Action, Names, Refusal};
-use crate::error::{Error, Result};
+use crate::error::Result;
+use crate::model::configuration::Key;
 use crate::model::configuration::value::{SHARED, ValueKey};
-use crate::model::configuration::{Content, Key};
 use crate::registry::Visible;
 
 /// The node remembers at most this many listeners that are locked out.
@@ -47,6 +44,11 @@ pub(super) fn has_secret(app: &App, admitted: &Admitted, namespace: &str, name: 
 /// Whether the caller may know who has changed a value, and when.
 pub(in crate::api) fn may_know(app: &App, admitted: &Admitted, namespace: &str, name: &str) -> bool {
     namespace == SHARED || may_list(app, admitted, namespace) || has_secret(app, admitted, namespace, name)
+}
+
+/// Fails unless the caller may learn that a value is missing.
+pub(super) fn require_knowledge(app: &App, admitted: &Admitted, key: &ValueKey) -> Result<()> {
+    if may_know(app, admitted, key.namespace(), key.name()) { Ok(()) } else { require_write(app, admitted, key, false) }
 }
 
 /// Returns a secret of a text that the caller may not read.
@@ -83,7 +85,7 @@ pub(super) struct LockedOut(Mutex<BTreeMap<Claim, u64>>);
 type Claim = (Arc<str>, Key, Box<str>);
 
 /// Says which permission a listening `user` lacks for a secret of `key`, if any.
-fn lack(app: &App, user: &str, key: &Key, secret: &str) -> Option<String> {
+pub(super) fn lack(app: &App, user: &str, key: &Key, secret: &str) -> Option<String> {
     if !app.auth.guards(Area::Clients) {
         return None;
     }
@@ -108,82 +110,4 @@ pub(in crate::api) fn trouble(app: &App) -> Option<String> {
         found.map(|found| lacks.push(found)).is_some()
     });
     first_sentences(lacks)
-}
-
-/// The listeners of a key that a change concerns.
-pub(in crate::api) enum Readers {
-    /// Those who read the variant with this name now, or without a name the current text.
-    Of(Option<String>),
-    /// Those who would read this variant.
-    ByRule(Content),
-}
-
-/// The secrets that some listeners need after a change.
-pub(in crate::api) struct Exposure {
-    pub(in crate::api) key: Key,
-    pub(in crate::api) readers: Readers,
-    pub(in crate::api) secrets: Vec<Box<str>>,
-}
-
-impl Exposure {
-    /// Describes a change by which the readers of one stored text get another. `None` stands for the current text.
-    pub(in crate::api) fn of_move(app: &App, key: &Key, from: Option<&str>, to: Option<&str>) -> Self {
-        let secrets = table(app).visible_as(key, to).map(|text| text.secrets().to_vec()).unwrap_or_default();
-        Self { key: key.clone(), readers: Readers::Of(from.map(Into::into)), secrets }
-    }
-
-    fn has_new_secret(&self, app: &App) -> bool {
-        let present = match &self.readers {
-            Readers::Of(variant) => table(app).visible_as(&self.key, variant.as_deref()),
-            Readers::ByRule(_) => None,
-        };
-        self.secrets.iter().any(|name| present.as_ref().is_none_or(|present| !present.secrets().contains(name)))
-    }
-
-    fn lacks_of(&self, app: &App, listener: &Listening) -> Vec<String> {
-        let is_concerned = match &self.readers {
-            Readers::Of(variant) => variants::read_by(app, listener) == *variant,
-            Readers::ByRule(content) => content.rule().is_some_and(|rule| variants::would_reach(app, rule, listener)),
-        };
-        let Some(user) = &listener.user else { return Vec::new() };
-        if !is_concerned {
-            return Vec::new();
-        }
-        let present = table(app).visible(&self.key, || listener.reader());
-        let had = present.as_ref().map_or(&[][..], Visible::secrets);
-        self.secrets
-            .iter()
-            .filter(|name| !had.contains(name))
-            .filter_map(|name| lack(app, user, &self.key, name))
-            .collect()
-    }
-}
-
-/// Returns a sentence for each permission that a present listener of any member would lack after a change.
-pub(super) async fn lockouts(app: &App, mut exposures: Vec<Exposure>) -> Vec<String> {
-    exposures.retain(|exposure| app.auth.guards(Area::Clients) && exposure.has_new_secret(app));
-    if exposures.is_empty() {
-        return Vec::new();
-    }
-    let mut of_key: HashMap<&Key, Vec<&Exposure>> = HashMap::new();
-    exposures.iter().for_each(|exposure| of_key.entry(&exposure.key).or_default().push(exposure));
-    let question = Question::ListenersOfAll(of_key.keys().copied().cloned().collect());
-    let mut lacks = BTreeSet::new();
-    for (_, listener) in survey::ask_peers(app, question).await.join(app).listeners {
-        lacks.extend(of_key.get(&listener.key).into_iter().flatten().flat_map(|one| one.lacks_of(app, &listener)));
-    }
-    lacks.into_iter().collect()
-}
-
-/// Fails if a change that is not forced would lock out a present listener.
-pub(in crate::api) async fn refuse_lockouts(app: &App, by: &Publisher, exposures: Vec<Exposure>) -> Result<()> {
-    if by.checks != Checks::All {
-        return Ok(());
-    }
-    match first_sentences(lockouts(app, exposures).await) {
-        Some(lacks) => {
-            Err(Error::Input(format!("{lacks}; grant that first, or force the change with --force or force=true")))
-        }
-        None => Ok(()),
-    }
 }

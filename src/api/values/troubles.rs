@@ -13,6 +13,7 @@ use crate::registry::{Configurations, Filled};
 pub(in crate::api) const UNFILLED: &str = "missing-values";
 pub(in crate::api) const KEY: &str = "secrets-key";
 pub(in crate::api) const LOCKED_OUT: &str = "secrets-permission";
+pub(in crate::api) const MISREAD: &str = "misread-values";
 /// A message names at most this many causes.
 const MAX_NAMED: usize = 5;
 
@@ -41,7 +42,7 @@ pub(in crate::api) fn lacking_key(table: &Configurations) -> Option<String> {
     let found = plural::some_of(&Vec::from_iter(locked.iter().map(|(key, _)| key)));
     Some(format!(
         "this node lacks the key of secrets, so applications can't read the configurations that use them: {found}; give \
-         it the key in nacre.secrets.key-file or nacre.secrets.key, or set these secrets anew"
+         it the key in nacre.secrets.key-file or nacre.secrets.key and reload it, or set these secrets anew"
     ))
 }
 
@@ -50,5 +51,5 @@ pub(in crate::api) fn lacking_key(table: &Configurations) -> Option<String> {
 pub(in crate::api) fn lacking_keys(app: &App) -> Vec<KeyId> {
     let locked = table(app).secrets(|known| known.text.is_none());
     let needed = locked.iter().filter_map(|(_, known)| Some(known.value.sealed()?.key));
-    needed.filter(|id| app.values.keys.ids().all(|own| own != *id)).collect()
+    needed.filter(|id| !app.values.keys().has(*id)).collect()
 }

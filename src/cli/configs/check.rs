@@ -6,6 +6,7 @@ use super::screen::Screen;
 use crate::error::{Error, Result};
 use crate::model::configuration::Kind;
 use crate::model::verdict::Verdict;
+use crate::wire::references;
 use crate::wire::source::Source;
 
 pub(super) fn run(mut source: Source, screen: &mut Screen) -> Result<Verdict> {
@@ -13,7 +14,10 @@ pub(super) fn run(mut source: Source, screen: &mut Screen) -> Result<Verdict> {
     if source.texts.is_empty() && !source.reach.ignores_all {
         return Err(Error::Input("no configuration of the source is chosen; check the patterns of --only".into()));
     }
-    let mistakes = source.texts.iter().filter_map(|one| Some((one.shown_place(), one.mistake(Kind::Text)?)));
+    let mistakes = source.texts.iter().filter_map(|one| {
+        let flaw = || references::check(one.kind.unwrap_or_default(), &one.data_id, &one.text);
+        Some((one.shown_place(), one.mistake(Kind::Text).or_else(|| Some(flaw()?.to_string()))?))
+    });
     let findings: Vec<(String, String)> = source.refusals().chain(mistakes).collect();
     source.remarks.iter().for_each(|remark| screen.remark(remark));
     findings.iter().for_each(|(place, why)| screen.line(&format!("{place}: {why}")));

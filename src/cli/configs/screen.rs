@@ -129,10 +129,7 @@ impl Screen {
 
     pub(super) fn listeners(&self, count: usize, behind: &[String]) {
         behind.iter().for_each(|sentence| self.marked('!', sentence));
-        match (count, behind.len()) {
-            (0, 0) => self.line("No client listens to these configurations."),
-            (_, behind) => self.line(&format!("Listeners: {count} up to date, {behind} not.")),
-        }
+        self.line(&crate::cli::wait::summary(count, behind));
     }
 
     /// Prints the JSON for a plan, with the members of `more`.

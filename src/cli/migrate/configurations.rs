@@ -18,7 +18,6 @@ use crate::client::endpoint::encoded;
 use crate::client::reader::{Found, Generation, Listed, Reader, member, text};
 use crate::error::{Error, Result};
 use crate::model::address::ip_of;
-use crate::model::configuration::reference;
 use crate::model::configuration::variant::Rule;
 use crate::model::configuration::{
     Configuration, Content, IllegalName, Key, Kind, MAX_TEXT_BYTES, NumberedPiece, Record, RecordKey, Signature, Text,
@@ -28,6 +27,7 @@ use crate::model::kind::RowKind;
 use crate::model::{DEFAULT_NAMESPACE, Row};
 use crate::wire;
 use crate::wire::configuration::rule;
+use crate::wire::references;
 use crate::wire::source::{Choice, Wanted};
 
 /// The size of a page of configurations. Before Nacos 3, a page holds all of its texts.
@@ -253,7 +253,8 @@ fn pack(name: &Name, details: &Value, variant: Option<(&Value, Rule<'_>)>) -> Re
         remarks.push(UNKNOWN_TYPE);
     }
     let (text, pieces) = Text::pack(content);
-    let kept = reference::marked(kept.into_iter().filter(|(_, value)| !value.is_empty()).collect(), content);
+    let kept = kept.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+    let kept = references::marked(kept, kind, &name.data_id, content);
     let content = Content { text, kind, details: kept };
     // Only Nacos 3 has a time and a publisher for a variant, and only those of its last change.
     let own = Some(signature(shown, "modifyTime")).filter(|own| variant.is_some() && own.time_us > 0);

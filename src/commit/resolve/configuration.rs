@@ -67,6 +67,19 @@ pub(super) fn resolve(registry: &Registry, change: &ConfigurationChange) -> Resu
         }
         ConfigurationChange::Trim(entries) => removals(table.pruned(entries, &[])),
         ConfigurationChange::PutValue(key, value) => put_value(table, key, value),
+        ConfigurationChange::ReplaceValue { key, value, previous } => {
+            let records = [
+                (RecordKey::Previous(key.clone()), previous.clone().map(Record::Previous)),
+                (RecordKey::Value(key.clone()), value.clone().map(Record::Value)),
+            ];
+            let changed = records.into_iter().filter(|(key, record)| table.get(key) != *record);
+            Resolved::rows(changed.map(|(key, record)| Row::Configuration(key, record)).collect())
+        }
+        ConfigurationChange::DropPrevious(all) => {
+            let due =
+                all.iter().filter(|(key, version)| table.previous(key).is_some_and(|one| one.version == *version));
+            removals(due.map(|(key, _)| RecordKey::Previous(key.clone())).collect())
+        }
         ConfigurationChange::PromoteAs(Draft { key, content }, by) => {
             promote(table, key, content.variant().unwrap_or_default(), Some(content), &Condition::Overwrite, by)
         }

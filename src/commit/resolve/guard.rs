@@ -20,6 +20,7 @@ fn is_met(registry: &Registry, expect: &Expect) -> bool {
         Expect::Traits(key, traits) => table.traits(key) == *traits,
         Expect::Md5(key, variant, md5) => has_md5(table, key, variant.as_deref(), md5),
         Expect::Value(key, version) => table.version_of_value(key) == *version,
+        Expect::Previous(key, version) => table.previous(key).map_or(0, |previous| previous.version) == *version,
         Expect::Uses(key, version) => table.version_of_uses(key) == *version,
         Expect::Service(key) => registry.is_stored(key),
         Expect::NoPersistent(key) => registry.find_service(key).is_none_or(|service| !service.has_persistent()),

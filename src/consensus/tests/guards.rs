@@ -10,7 +10,7 @@ use crate::model::configuration::{
     Condition, ConfigurationChange, Content, Draft, Key, Kind, Signature, Text, reference,
 };
 use crate::model::fixtures::report_of_level;
-use crate::model::format::{FLOOR, GUARDS, Level};
+use crate::model::format::{FLOOR, GUARDS, Level, VALUES};
 use crate::model::guard::{Expect, checksum};
 use crate::model::maintenance::{Endpoint, MaintenanceChange, MaintenanceKey, Target, Verb};
 use crate::model::{ClusterKey, HealthChecker, ServiceSettings};
@@ -34,7 +34,8 @@ fn by(time_us: u64) -> Signature {
 }
 
 fn draft(text: &str, variant: Option<&str>) -> Draft {
-    let details = reference::marked(variant.map(|name| ("grayName", name)).into_iter().collect(), text);
+    let mark = reference::names(text).next().map(|_| VALUES);
+    let details = reference::marked(variant.map(|name| ("grayName", name)).into_iter().collect(), mark);
     Draft { key: name(), content: Content { text: Text::of(text.as_bytes()), kind: Kind::Text, details } }
 }
 
@@ -51,6 +52,13 @@ fn put_value(version: Option<u64>) -> Command {
     let value =
         version.map(|version| Value { body: Body::Plain("v".into()), version, created: by(1), modified: by(1) });
     Command::Configuration(ConfigurationChange::PutValue(ValueKey::new("public", "v"), value.map(Arc::new)))
+}
+
+fn replace_value() -> Command {
+    let value =
+        |version| Some(Arc::new(Value { body: Body::Plain("v".into()), version, created: by(1), modified: by(1) }));
+    let key = ValueKey::new("public", "v");
+    Command::Configuration(ConfigurationChange::ReplaceValue { key, value: value(2), previous: value(1) })
 }
 
 fn begin_maintenance(port: i32, spare_port: i32) -> Command {
@@ -195,6 +203,23 @@ async fn an_empty_member_only_joins_if_it_knows_the_level_of_the_log() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn previous_texts_and_encodings_wait_for_level_7() {
+    for level in [VALUES, GUARDS] {
+        let world = cluster_of(level).await;
+        assert!(world.group(1).run(replace_value()).await.is_ok());
+        let registry = &world.group(1).inner.base.registry;
+        let key = ValueKey::new("public", "v");
+        assert_eq!(registry.configurations().version_of_value(&key), 2);
+        assert_eq!(registry.configurations().previous(&key).is_some(), level == GUARDS);
+        let Command::Configuration(mut change) = publish("${nacre.value.v|url}", None) else { unreachable!() };
+        let ConfigurationChange::Publish { drafts, .. } = &mut change else { unreachable!() };
+        drafts[0].content.details = reference::marked(drafts[0].content.details.clone(), Some(GUARDS));
+        assert_eq!(world.group(1).run(Command::Configuration(change)).await.is_ok(), level == GUARDS);
+        assert_eq!(level_of_log(&world).await, level);
+    }
+}
+
 /// Stored logs have these bytes and numbers. After a release, a change needs a new variant and a new level.
 #[test]
 fn the_bytes_and_the_numbers_are_those_of_level_7() {
@@ -221,6 +246,7 @@ fn the_bytes_and_the_numbers_are_those_of_level_7() {
         Expect::Spare(service(), vec![Endpoint::new("h", Some(1))]),
         Expect::Password("u".into(), Some(PasswordHash("h".into()))),
         Expect::Role("r".into()),
+        Expect::Previous(value.clone(), 1),
     ];
     let check =
         NamedClusterSettings { checker: HealthChecker::Tcp, check_port: 9, use_instance_port: false, metadata: None };
@@ -233,6 +259,8 @@ fn the_bytes_and_the_numbers_are_those_of_level_7() {
         put_value(Some(7)),
         Command::Configuration(ConfigurationChange::PromoteAs(draft("gray", Some("tag_a")), by(1))),
         Command::Configuration(ConfigurationChange::Restore { drafts, by: by(1), terms: Box::default() }),
+        replace_value(),
+        Command::Configuration(ConfigurationChange::DropPrevious(vec![(value, 1)])),
     ];
     let mut hasher = crc32fast::Hasher::new();
     for command in commands {

@@ -48,6 +48,11 @@ fn example(kind: RowKind) -> Row {
             let value = Value { body, version: 7, created: by.clone(), modified: by };
             record(RecordKey::Value(ValueKey::new("dev", "host")), Record::Value(Arc::new(value)))
         }
+        RowKind::PreviousTexts => {
+            let body = Body::Plain("p".repeat(MAX_VALUE_BYTES).into());
+            let value = Value { body, version: 8, created: by.clone(), modified: by };
+            record(RecordKey::Previous(ValueKey::new("dev", "host")), Record::Previous(Arc::new(value)))
+        }
         RowKind::EphemeralInstances => Row::Instance(key(1, true), Some(Arc::default())),
         RowKind::PersistentInstances => Row::Instance(key(2, false), Some(Arc::default())),
         RowKind::Services => Row::Service(service(), Some(Arc::default())),

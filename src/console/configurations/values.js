@@ -7,11 +7,13 @@ const { namespaceId, name, kind, text } = form.elements, saveLabel = button.text
 
 /** Whether the user has seen which listeners the change locks out. */
 let isForced = false;
+/** Whether the user has been warned of an empty text. */
+let isWarned = false;
 /** The row for which the dialog was opened, with the version of the value at that time. */
 let shown = {};
 
 function force(isOn) {
-  isForced = isOn;
+  isForced = isWarned = isOn;
   button.textContent = isOn ? words.saveAnyway : saveLabel;
 }
 
@@ -44,8 +46,14 @@ dialog.addEventListener("close", () => { text.value = ""; });
 senders.value = async () => {
   const setting = {
     namespaceId: kind.value === "shared" ? "*" : namespaceId.value,
-    name: name.value, text: text.value, secret: kind.value === "secret", force: isForced,
+    // A copied line often brings its end along.
+    name: name.value, text: text.value.replace(/(?<![ \t\n])[ \t]*\n[ \t\n]*$/, ""), secret: kind.value === "secret", force: isForced,
   };
+  if (!setting.text && !setting.secret && !isWarned) {
+    isWarned = true;
+    button.textContent = words.saveAnyway;
+    throw { message: words.emptyValue };
+  }
   // The version 0 expects no value, so a new one replaces none.
   const seen = setting.namespaceId === shown.namespaceId ? shown.seen : 0;
   let answer;

@@ -27,7 +27,7 @@ words! {
     value_kind: "Kind" / "类型";
     value_text: "Text" / "值";
     value_name_rule: "Letters from A to Z, digits, -, _ and ." / "英文字母、数字、-、_ 和 .";
-    value_effect: "All configurations that use the value change at once. Values have no history." / "所有使用此变量的配置会同时更新。变量没有历史版本。";
+    value_effect: "All configurations that use the value change at once. Final line ends are dropped." / "所有使用此变量的配置会同时更新。末尾的换行会被去掉。";
     plain_value: "Plain: readers of this namespace see it" / "普通：此命名空间的读者可见";
     secret_value: "Secret: encrypted, and never shown again" / "机密：加密保存，不再显示";
     shared_value: "Shared: plain, and for all namespaces" / "共享：明文，适用于所有命名空间";
@@ -39,7 +39,16 @@ words! {
     used_by: "Used by" / "使用方";
     unused: "No configuration" / "未被使用";
     changed_at: "Changed" / "修改时间";
-    delete_value_effect: "Values have no history, so this can't be undone." / "变量没有历史版本，删除后无法恢复。";
+    delete_value_effect: "You can bring the value back for as long as the history keeps entries." / "在历史记录的保留期内，可以恢复此变量。";
+    used_by_others: "Configurations that you may not read" / "你无权读取的配置";
+    more_users: "{} more" / "另外 {} 个";
+    kept_while_used: "Can't be deleted while it is in use" / "正在使用，无法删除";
+    undo_value_more: "Undo …" / "撤销……";
+    undo_value: "Bring back the previous text of" / "恢复上一个值：";
+    undo_value_effect: "All configurations that use the value change at once. Its present text becomes the previous one, and a secret stays secret." / "所有使用此变量的配置会同时更新。当前的值将成为上一个值，机密仍为机密。";
+    bring_back: "Bring back" / "恢复";
+    restore_value_more: "Bring back …" / "恢复……";
+    removed_values: "Deleted values" / "已删除的变量";
     unfilled: "Applications can't read this configuration:" / "应用无法读取此配置：";
 
     // The overview
@@ -304,6 +313,11 @@ const SCRIPT: &[[&str; 3]] = &[
         "内容不再引用以下机密：{}。请确认其中没有这些机密的明文。",
     ],
     ["locksOut", "Listeners would be locked out: {}", "以下监听者将无法读取：{}"],
+    [
+        "emptyValue",
+        "The text is empty, so applications get nothing in the place of this value.",
+        "值为空，应用在此变量的位置将得到空内容。",
+    ],
     ["saveAnyway", "Save anyway", "仍然保存"],
     [
         OPEN_TO_ALL,

@@ -32,9 +32,13 @@ const INCIDENTS: Table<'_> = &[
     ("it ended while this member was away", "已在此节点离线期间结束"),
 ];
 
-/// What `alarms::misses` writes.
+/// What `alarms::misses` and `api::configurations::refusals` write.
 const MISSES: Table<'_> = &[
     ("by {}, not found, but {~}", "应用 {} 未找到该名称，但{}"),
+    ("by {}, refused, because the user {} lacks {~}", "应用 {} 的读取被拒绝，因为用户 {} 缺少{}"),
+    ("refused, because the user {} lacks {~}", "读取被拒绝，因为用户 {} 缺少{}"),
+    ("the permission r for {}, and {~}", "对 {} 的读权限，以及{}"),
+    ("the permission r for {}", "对 {} 的读权限"),
     ("not found, but {~}", "未找到，但{}"),
     ("{~} exists; {~}", "存在{}；{}"),
     ("{~} exists", "存在{}"),

@@ -43,7 +43,7 @@ fn row(view: &View, entry: &Entry, near: &Subject) -> Markup {
                 }
                 br; small { (details::of(view, entry)) }
             }
-            td.act { a href=(href) { (own.exists_instead) } }
+            td.act { a href=(href) { (if near.names() == entry.subject.names() { own.open_refused } else { own.exists_instead }) } }
         }
     }
 }

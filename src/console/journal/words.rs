@@ -49,7 +49,7 @@ words! {
     node: "server" / "节点";
     outage: "outage" / "服务中断";
     incident: "incident" / "服务异常";
-    miss: "failed lookup" / "名称不匹配";
+    miss: "failed lookup" / "查找失败";
     trouble: "node alert" / "节点告警";
 
     // Actions
@@ -92,6 +92,7 @@ words! {
     // Misses
     misses: "Asked for, but not found" / "请求的名称不存在";
     asked_by: "requested by" / "请求来自";
+    open_refused: "Open the configuration" / "查看该配置";
     exists_instead: "Open the similar one" / "查看已有的那一个";
 
     // Incidents

@@ -4,7 +4,7 @@ use super::variants::key;
 use super::{private_json, publication, publisher, wait};
 use crate::api::configurations::publish::{Checks, Publisher};
 use crate::api::configurations::{self, change_sets};
-use crate::api::values::{browse, change};
+use crate::api::values::{browse, change, reseal};
 use crate::error::{Error, Result};
 use crate::http::aim;
 use crate::http::call::{Call, Step};
@@ -37,12 +37,18 @@ pub(in crate::http) fn remove(call: &Call<'_>) -> Result<Step> {
     wait(call, |app, by| async move { Step::json(json::to_vec(&change::remove(&app, &by, &namespace, &name).await?)) })
 }
 
+/// Handles `POST /v1/cs/values/undo`.
+pub(in crate::http) fn undo(call: &Call<'_>) -> Result<Step> {
+    let (namespace, name) = (aim::named(call)?.unwrap_or_default(), call.present("name")?.to_owned());
+    wait(call, |app, by| async move { Step::json(json::to_vec(&change::undo(&app, &by, &namespace, &name).await?)) })
+}
+
 /// Handles `POST /v1/cs/values/reseal`.
 pub(in crate::http) fn reseal(call: &Call<'_>) -> Result<Step> {
     if aim::named(call)?.is_some() {
         return Err(Error::Input("this covers the secrets of all namespaces; name none".into()));
     }
-    wait(call, |app, by| async move { Step::json(json::to_vec(&change::reseal(&app, &by).await?)) })
+    wait(call, |app, by| async move { Step::json(json::to_vec(&reseal::all(&app, &by).await?)) })
 }
 
 /// Handles `POST /v1/cs/values/review`, which has the parameters of a publication.

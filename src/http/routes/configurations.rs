@@ -42,6 +42,7 @@ pub(super) fn configurations() -> Vec<Route> {
         delete("/v1/cs/values", cs::values::remove, LOGGED_IN),
         get("/v1/cs/values/filled", cs::values::filled, LOGGED_IN),
         with_text(post("/v1/cs/values/review", cs::values::review, LOGGED_IN)),
+        post("/v1/cs/values/undo", cs::values::undo, LOGGED_IN),
         post("/v1/cs/values/reseal", cs::values::reseal, ADMIN),
         get("/v1/cs/health", cs::health, OPEN),
         delete("/v1/cs/doubt", cs::end_doubt, ADMIN),

@@ -61,13 +61,18 @@ pub enum ConfigurationChange {
     Checked(u64, Box<ConfigurationChange>),
     /// The guard of format level 6 for any change: it fails unless its keys still have this `Configurations::version`.
     Guarded(u64, Box<ConfigurationChange>),
-    /// Stores a value, or removes it. A secret is already encrypted.
+    /// Stores a value, or removes it, and leaves its previous text alone. A secret is already encrypted.
     PutValue(ValueKey, Option<Arc<Value>>),
     /// Like `Promote`, but the variant counts as having the type and the details of this draft.
     PromoteAs(Draft, Signature),
     /// Publishes several stored texts of one key that has none. A current text comes first, and becomes a change set.
     #[allow(missing_docs, reason = "the fields are those of Apply")]
     Restore { drafts: Vec<Draft>, by: Signature, terms: Box<Terms> },
+    /// Stores or removes a value and its previous text together. Secrets are already encrypted.
+    #[allow(missing_docs, reason = "the fields are the rows")]
+    ReplaceValue { key: ValueKey, value: Option<Arc<Value>>, previous: Option<Arc<Value>> },
+    /// Removes the previous texts of these values, as far as they still have these versions.
+    DropPrevious(Vec<(ValueKey, u64)>),
 }
 
 impl ConfigurationChange {
@@ -78,9 +83,8 @@ impl ConfigurationChange {
             Self::PromoteAs(draft, _) => std::slice::from_ref(draft),
             Self::Checked(_, change) | Self::Guarded(_, change) => change.drafts(),
             Self::Store(_) | Self::Remove(..) | Self::StopBeta(_) | Self::Prune { .. } | Self::EndDoubt => &[],
-            Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } | Self::PutValue(..) => {
-                &[]
-            }
+            Self::Trim(_) | Self::EndVariant(..) | Self::Promote(..) | Self::SetValue { .. } => &[],
+            Self::PutValue(..) | Self::ReplaceValue { .. } | Self::DropPrevious(_) => &[],
         }
     }
 
@@ -94,7 +98,9 @@ impl ConfigurationChange {
             Self::StopBeta(key) | Self::EndVariant(key, ..) | Self::Promote(key, ..) => vec![key],
             Self::Checked(_, change) | Self::Guarded(_, change) => change.keys(),
             Self::Store(_) | Self::Prune { .. } | Self::EndDoubt | Self::Trim(_) => Vec::new(),
-            Self::SetValue { .. } | Self::PutValue(..) => Vec::new(),
+            Self::SetValue { .. } | Self::PutValue(..) | Self::ReplaceValue { .. } | Self::DropPrevious(_) => {
+                Vec::new()
+            }
         }
     }
 

@@ -1,50 +1,82 @@
 //! Describes the references by which a text names [values](super::value), such as `${nacre.value.db-host}`.
 //!
 //! People read the *source*, which has the references. Applications read the *filled* text, which has the values in
-//! their place. A node only fills a text that has the [`MARK`], which it gets when it is published. So a text that an
-//! earlier release has stored stays as it is.
+//! their place. A node only fills a text that has a *mark*, which it gets when it is published. The mark is the lowest
+//! format level whose rules can read the text. So a text that an earlier release has stored is delivered as before.
 
 use std::fmt;
 use std::ops::Range;
 
 use super::value::{self, MAX_NAME_BYTES};
-use super::{Content, MAX_TEXT_BYTES, detail};
+use super::{Content, Kind, MAX_TEXT_BYTES, detail};
 use crate::model::Metadata;
+use crate::model::format::{ENCODINGS, Level, VALUES};
 use crate::model::plural::first_of;
 
-/// The beginning of every reference. A name and `}` follow.
+/// The beginning of every reference. A name follows, and then one of the [`ENDS`].
 pub(crate) const PREFIX: &str = "${nacre.value.";
-/// The detail of a text with references. Its value is the format level whose rules of escaping apply.
-const MARK: (&str, &str) = (detail::REFERENCES, "6");
+const ENDS: [(&str, Option<Encoding>); 3] =
+    [("}", None), ("|url}", Some(Encoding::Url)), ("|raw}", Some(Encoding::Raw))];
+/// How the detail [`detail::REFERENCES`] spells each mark.
+const MARKS: [(Level, &str); 2] = [(VALUES, "6"), (ENCODINGS, "7")];
 /// A message names at most this many values.
 const MAX_NAMED: usize = 20;
 
-/// Returns the place of each reference in `text` with its name. A malformed one has no name, and ends with [`PREFIX`].
-pub(crate) fn find(text: &str) -> impl Iterator<Item = (Range<usize>, Option<&str>)> {
+/// A well-formed reference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reference<'t> {
+    pub(crate) name: &'t str,
+    pub(crate) encoding: Option<Encoding>,
+}
+
+/// What a reference does to its value before that is escaped for the language of the text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Encoding {
+    /// The value is percent-encoded.
+    Url,
+    /// Nothing is done, and the author has said that this is meant.
+    Raw,
+}
+
+/// Returns each reference in `text` with its place. A malformed one is `None`, and its place ends with [`PREFIX`].
+pub(crate) fn find(text: &str) -> impl Iterator<Item = (Range<usize>, Option<Reference<'_>>)> {
     memchr::memmem::find_iter(text.as_bytes(), PREFIX).map(|start| {
         let after = start + PREFIX.len();
         let rest = text.get(after..).unwrap_or_default();
         let length = rest.bytes().take(MAX_NAME_BYTES).take_while(|byte| value::is_in_name(*byte)).count();
-        match rest.split_at_checked(length) {
-            Some((name, end)) if length > 0 && end.starts_with('}') => (start..after + length + 1, Some(name)),
+        let (name, rest) = rest.split_at(length);
+        match ENDS.into_iter().find(|(end, _)| rest.starts_with(end)) {
+            Some((end, encoding)) if length > 0 => {
+                (start..after + length + end.len(), Some(Reference { name, encoding }))
+            }
             _ => (start..after, None),
         }
     })
 }
 
-/// Returns the `details` that `text` is stored with: they have the [`MARK`] exactly if it has references.
-pub(crate) fn marked(details: Metadata, text: &str) -> Metadata {
-    let has_references = text.contains(PREFIX);
-    if !has_references && details.get(MARK.0).is_none() {
+/// Returns the name in each well-formed reference of `text`.
+pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
+    find(text).filter_map(|(_, found)| Some(found?.name))
+}
+
+/// Returns `details` with this `mark`, or without any.
+pub(crate) fn marked(details: Metadata, mark: Option<Level>) -> Metadata {
+    if mark.is_none() && details.get(detail::REFERENCES).is_none() {
         return details;
     }
-    details.iter().filter(|(name, _)| *name != MARK.0).chain(has_references.then_some(MARK)).collect()
+    let new = MARKS.into_iter().find(|(level, _)| Some(*level) == mark).map(|(_, word)| (detail::REFERENCES, word));
+    details.iter().filter(|(name, _)| *name != detail::REFERENCES).chain(new).collect()
 }
 
 impl Content {
-    /// Whether applications get this text filled.
+    /// Returns the mark of this text, if applications get it filled.
+    pub(crate) fn level_of_references(&self) -> Option<Level> {
+        let mark = self.detail(detail::REFERENCES)?;
+        MARKS.into_iter().find(|(_, word)| *word == mark).map(|(level, _)| level)
+    }
+
     pub(crate) fn has_references(&self) -> bool {
-        self.detail(MARK.0) == Some(MARK.1)
+        self.level_of_references().is_some()
     }
 }
 
@@ -52,12 +84,21 @@ impl Content {
 #[derive(Debug, Default)]
 pub(crate) struct Template {
     /// The parts that have references, in the order of the text.
-    pub(crate) slots: Vec<Slot>,
+    pub(crate) slots: Box<[Slot]>,
     /// The names in these references, sorted and each once.
-    pub(crate) names: Vec<Box<str>>,
+    pub(crate) names: Box<[Box<str>]>,
+    /// Whether this is JSON that may have comments.
+    pub(crate) allows_comments: bool,
+    /// Whether this is XML that declares another charset than UTF-8, so that only ASCII arrives unchanged.
+    pub(crate) is_limited_to_ascii: bool,
 }
 
 impl Template {
+    /// Returns what this counts for in the quota, in bytes. It is about the memory that its references take.
+    pub(crate) fn weight(&self) -> usize {
+        size_of_val(&*self.slots) + self.names.iter().map(|name| size_of_val(name) + name.len()).sum::<usize>()
+    }
+
     pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
         self.names.binary_search_by(|used| (**used).cmp(name)).ok()
     }
@@ -120,6 +161,23 @@ pub(crate) enum Flaw {
     Locked(Vec<Box<str>>),
     /// The filled text would be blank or too large.
     Size,
+    /// The text can be filled, but an application would read something else than its values.
+    Hazard(Hazard),
+}
+
+/// A way in which an application misreads a text that can be filled. No change may bring one about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Hazard {
+    /// The type names another language than the extension, by which Spring chooses its parser.
+    Languages { kind: Kind, extension: Kind },
+    /// Nothing says in which language this secret is read.
+    NoLanguage(Box<str>),
+    /// This line has this secret in a URL, without an [`Encoding`].
+    Url(usize, Box<str>),
+    /// This secret has a blank where the text of an XML element begins or ends, and Spring drops that.
+    Trimmed(Box<str>),
+    /// This line has something that is nearly a reference.
+    Slip(usize),
 }
 
 impl Flaw {
@@ -141,7 +199,7 @@ impl fmt::Display for Flaw {
             Self::Malformed(line) => write!(
                 f,
                 "line {line}: write a reference as {PREFIX}NAME}}, with a name of up to {MAX_NAME_BYTES} letters, digits, \
-                 `-`, `_` and `.`, and without a default"
+                 `-`, `_` and `.`, and without a default; only |url or |raw may follow the name"
             ),
             Self::Misplaced(line) => write!(f, "line {line}: a reference can't stand here, only inside of a value"),
             Self::Unfit(line, names, remedy) => {
@@ -155,6 +213,38 @@ impl fmt::Display for Flaw {
             }
             Self::Locked(names) => write!(f, "this node lacks the key of {}", listed("secret", names)),
             Self::Size => write!(f, "the filled text would be blank, or have more than {MAX_TEXT_BYTES} bytes"),
+            Self::Hazard(hazard) => hazard.fmt(f),
+        }
+    }
+}
+
+impl fmt::Display for Hazard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Languages { kind, extension } => {
+                let [kind, extension] = [kind.name(), extension.name()];
+                write!(
+                    f,
+                    "values would be escaped for the type {kind}, but Spring reads this data ID as {extension}; change \
+                     the type to {extension}"
+                )
+            }
+            Self::NoLanguage(name) => write!(
+                f,
+                "neither an extension nor a type says how to escape the secret {name}; choose the type that \
+                 applications read, or write {PREFIX}{name}|raw}} to insert it as it is"
+            ),
+            Self::Url(line, name) => write!(
+                f,
+                "line {line}: the secret {name} stands in a URL; write {PREFIX}{name}|url}} to percent-encode it, or \
+                 {PREFIX}{name}|raw}} if it needs no encoding"
+            ),
+            // The cause would tell something about the secret.
+            Self::Trimmed(name) => Flaw::Secrets(vec![name.clone()]).fmt(f),
+            Self::Slip(line) => write!(
+                f,
+                "line {line}: this is nearly a reference; write it as {PREFIX}NAME}} without blanks, also for a secret"
+            ),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Defines values: the named texts of a namespace that configurations refer to (see [`reference`](super::reference)).
 //!
 //! A *shared* value holds for every namespace that has none of that name. A *secret* is a value that is only stored
-//! encrypted.
+//! encrypted. The *previous text* of a value is the one before its last change or its removal. It counts as history.
 
 use std::fmt;
 use std::sync::Arc;

@@ -100,6 +100,11 @@ pub(crate) fn title_of(content: &Content) -> String {
     content.variant().filter(|name| *name != BETA).map_or_else(|| "beta text".into(), |name| format!("variant {name}"))
 }
 
+/// Returns the one of these `rules` whose variant a reader gets. Without any, it gets the current text.
+pub(crate) fn chosen<'a>(rules: impl Iterator<Item = Rule<'a>>, reader: &Reader) -> Option<Rule<'a>> {
+    rules.filter(|rule| rule.matches(reader)).min_by_key(|rule| rule.rank())
+}
+
 impl<'a> Rule<'a> {
     /// Returns the rule in these details, or `None` for a text for all clients.
     pub(crate) fn of(details: &'a Metadata) -> Option<Self> {

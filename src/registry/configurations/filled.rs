@@ -6,20 +6,21 @@
 //! Nothing is filled until the node has restored its rows and has given the table a [`Filler`]. No command may depend on
 //! a filled text, because members can have different keys.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::values::{Changed, Known};
 use super::{Configurations, Entry, Tables};
 use crate::model::configuration::reference::{Flaw, Template};
 use crate::model::configuration::value::{Body, SHARED, Sealed, Value, ValueKey};
-use crate::model::configuration::{Configuration, Content, Key, Kind, Text, TextId};
+use crate::model::configuration::{Configuration, Content, Key, Text, TextId};
 
 /// The values that a template names, in the order of its names.
 pub(crate) type Used = [Option<(ValueKey, Known)>];
 
 /// Knows the languages of texts, and the keys of secrets.
 pub(crate) trait Filler: Send + Sync {
-    fn read(&self, key: &Key, kind: Kind, source: &str) -> Result<Template, Flaw>;
+    fn read(&self, key: &Key, content: &Content, source: &str) -> Result<Template, Flaw>;
     fn fill(&self, template: &Template, source: &str, used: &Used) -> Result<String, Flaw>;
     fn open(&self, key: &ValueKey, sealed: &Sealed) -> Option<String>;
 }
@@ -31,6 +32,8 @@ pub(crate) struct Filled {
     pub(crate) template: Arc<Template>,
     /// The names of the secrets that it uses.
     pub(crate) secrets: Box<[Box<str>]>,
+    /// A number that differs after each change of a value that it uses, and tells nothing about their texts.
+    pub(crate) values_version: u64,
     /// The filled text with its description.
     pub(crate) outcome: Result<Arc<(Configuration, String)>, Flaw>,
 }
@@ -40,9 +43,9 @@ impl Filled {
         self.outcome.as_ref().ok().map(|filled| filled.0.content.text)
     }
 
-    /// Returns what the filled text counts for in the quota. Its compressed size would help to guess a secret.
+    /// Returns what this counts for in the quota. The compressed size of the text would help to guess a secret.
     pub(crate) fn size(&self) -> usize {
-        self.text().map_or(0, |text| text.size())
+        self.text().map_or(0, |text| text.size()) + self.template.weight()
     }
 }
 
@@ -78,6 +81,13 @@ impl Visible {
         }
     }
 
+    pub(crate) fn values_version(&self) -> u64 {
+        match self {
+            Self::Stored(_) => 0,
+            Self::Filled(filled) => filled.values_version,
+        }
+    }
+
     /// Whether a client with this MD5 has the text.
     pub(crate) fn is_had_as(&self, md5: &str) -> bool {
         self.delivered().is_ok_and(|delivered| delivered.content.text.md5.is(md5))
@@ -101,6 +111,12 @@ impl Entry {
 }
 
 impl Tables {
+    pub(super) fn note_unaudited(&mut self, key: &Key) {
+        if let Some(keys) = &mut self.unaudited {
+            keys.insert(key.clone());
+        }
+    }
+
     /// Updates the filled texts of a key after its sources have changed, or `new` has. Returns whether applications get
     /// another one than before.
     pub(super) fn keep_filled(&mut self, key: &Key, new: Option<Arc<Filled>>) -> bool {
@@ -110,6 +126,7 @@ impl Tables {
             entry.filled = entry.texts().filter_map(of_source).collect();
             (old, entry.filled.clone(), entry.texts().any(|text| text.content.has_references()))
         });
+        self.note_unaudited(key);
         if has_references {
             self.referring.entry(key.clone()).or_default();
         } else {
@@ -124,8 +141,9 @@ impl Tables {
 }
 
 impl Configurations {
-    /// Fills all texts with references, and from now on each one that changes.
-    pub(crate) fn begin_filling(&self, filler: Arc<dyn Filler>) {
+    /// Lets `filler` fill the texts with references from now on. Returns the keys under which it has filled a text that
+    /// applications couldn't read before.
+    pub(crate) fn fill_with(&self, filler: Arc<dyn Filler>) -> Vec<Key> {
         let mut turn = self.1.lock();
         let filler = &**turn.insert(filler);
         let mut tables = self.0.write();
@@ -133,13 +151,35 @@ impl Configurations {
             *known = open(Some(filler), key, known.value.clone());
         }
         let entries = tables.referring.keys().filter_map(|key| tables.entries.get_key_value(key));
-        let sources: Vec<_> =
-            entries.flat_map(|(key, entry)| entry.texts().map(|one| (key.clone(), one.clone()))).collect();
+        let mut sources = Vec::new();
+        for (key, entry) in entries {
+            let is_filled = |one| matches!(entry.visible(one), Visible::Filled(filled) if filled.outcome.is_ok());
+            sources.extend(entry.texts().filter(|one| !is_filled(one)).map(|one| (key.clone(), one.clone())));
+        }
         drop(tables);
+        let mut changed = Vec::new();
         for (key, source) in sources {
             let filled = self.fill_source(Some(filler), &key, &source);
-            self.0.write().keep_filled(&key, filled);
+            if self.0.write().keep_filled(&key, filled) {
+                changed.push(key);
+            }
         }
+        changed.dedup();
+        changed
+    }
+
+    /// Returns the keys whose texts or values have changed since the last call. The first call returns all.
+    pub(crate) fn take_unaudited(&self) -> Vec<Key> {
+        let mut tables = self.0.write();
+        match tables.unaudited.replace(BTreeSet::new()) {
+            Some(keys) => keys.into_iter().collect(),
+            None => tables.entries.keys().cloned().collect(),
+        }
+    }
+
+    /// Returns all that clients can read under a key: its current text and its variants.
+    pub(crate) fn texts(&self, key: &Key) -> Vec<Arc<Configuration>> {
+        self.0.read().entries.get(key).into_iter().flat_map(Entry::texts).cloned().collect()
     }
 
     /// Returns the filled texts of a namespace, or with `*` those of all.
@@ -194,16 +234,22 @@ impl Configurations {
         key: &Key,
         source: &Arc<Configuration>,
     ) -> Option<Arc<Filled>> {
-        let Content { text, kind, .. } = &source.content;
-        if !source.content.has_references() {
+        let content = &source.content;
+        if !content.has_references() {
             return None;
         }
         let filler = filler?;
-        Some(match self.source_text(text).and_then(|text| filler.read(key, *kind, &text)) {
+        Some(match self.source_text(&content.text).and_then(|text| filler.read(key, content, &text)) {
             Ok(template) => self.fill(filler, key, source, Arc::new(template), None),
             Err(flaw) => {
                 let source = source.clone();
-                Arc::new(Filled { source, template: Arc::default(), secrets: Box::default(), outcome: Err(flaw) })
+                Arc::new(Filled {
+                    source,
+                    template: Arc::default(),
+                    secrets: Box::default(),
+                    values_version: 0,
+                    outcome: Err(flaw),
+                })
             }
         })
     }
@@ -227,7 +273,8 @@ impl Configurations {
             let content = Content { text: Text::of(text.as_bytes()), ..source.content.clone() };
             Arc::new((Configuration { content, created: source.created.clone(), modified }, text))
         });
-        Arc::new(Filled { source: source.clone(), template, secrets, outcome })
+        let values_version = values().fold(0, |all, (_, value)| all ^ value.version);
+        Arc::new(Filled { source: source.clone(), template, secrets, values_version, outcome })
     }
 
     /// Stores or removes a value. Returns the keys under which applications get another text now.

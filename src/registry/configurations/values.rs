@@ -25,9 +25,18 @@ pub(crate) fn weight(key: &ValueKey, value: &Value) -> usize {
 pub(super) struct Values {
     pub(super) all: BTreeMap<ValueKey, Known>,
     pub(super) bytes: usize,
+    /// The previous texts, whose secrets are only decrypted when they are brought back.
+    pub(super) previous: BTreeMap<ValueKey, Arc<Value>>,
+    pub(super) previous_bytes: usize,
 }
 
 impl Values {
+    pub(super) fn put_previous(&mut self, key: ValueKey, new: Option<Arc<Value>>) {
+        self.previous_bytes += new.as_ref().map_or(0, |new| weight(&key, new));
+        self.previous_bytes -= self.previous.remove(&key).map_or(0, |old| weight(&key, &old));
+        self.previous.extend(new.map(|new| (key, new)));
+    }
+
     pub(super) fn put(&mut self, key: ValueKey, new: Option<Known>) {
         self.bytes += new.as_ref().map_or(0, |new| weight(&key, &new.value));
         self.bytes -= self.all.remove(&key).map_or(0, |old| weight(&key, &old.value));
@@ -62,6 +71,15 @@ impl Tables {
 impl Configurations {
     pub(crate) fn value(&self, key: &ValueKey) -> Option<Known> {
         self.0.read().values.all.get(key).cloned()
+    }
+
+    /// Returns what a value was before its last change or its removal.
+    pub(crate) fn previous(&self, key: &ValueKey) -> Option<Arc<Value>> {
+        self.0.read().values.previous.get(key).cloned()
+    }
+
+    pub(crate) fn all_previous(&self) -> Vec<(ValueKey, Arc<Value>)> {
+        self.0.read().values.previous.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
     /// Returns the value that a name stands for in a namespace: its own, or else the shared one.

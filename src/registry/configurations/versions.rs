@@ -24,7 +24,7 @@ impl Tables {
     fn names_in(&self, content: &Content) -> Option<BTreeSet<Box<str>>> {
         let pieces: Vec<_> = self.texts.pieces(&content.text.id).map(|(_, piece)| piece.clone()).collect();
         let source = String::from_utf8(content.text.unpack(&pieces)?).ok()?;
-        let names: BTreeSet<&str> = reference::find(&source).filter_map(|(_, name)| name).collect();
+        let names: BTreeSet<&str> = reference::names(&source).collect();
         Some(names.into_iter().map(Box::from).collect())
     }
 

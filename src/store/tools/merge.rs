@@ -2,8 +2,8 @@
 //!
 //! An imported row replaces the stored one with the same key. For a text, that counts as a publication: the replaced
 //! text gets an entry in the history of its key, from which it can be rolled back. This includes a variant, whose
-//! entry keeps its rule, so that a rollback makes it a variant again. Values have no history, so a merge only adds
-//! those that are missing.
+//! entry keeps its rule, so that a rollback makes it a variant again. A merge only adds the values that are
+//! missing, because an old password would reach all applications unchecked. It names those that it has kept.
 //!
 //! The ephemeral instances of an old backup are skipped. The next start only knows the downtime of the store, so it would
 //! offer them although their clients are gone. They would also bring back drains that have ended.
@@ -67,8 +67,20 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Whether `row` is left out because of its age. Its node last ran at `backup_ms`.
+    /// Whether `row` is left out, so that it doesn't count as imported. Its node last ran at `backup_ms`.
     pub(super) fn skips(&mut self, row: &Row, backup_ms: Option<u64>) -> bool {
+        if let Row::Configuration(RecordKey::Value(name), Some(Record::Value(theirs))) = row
+            && let Some(Row::Configuration(_, Some(Record::Value(own)))) = self.stored.get(&row.key())
+        {
+            if own.body != theirs.body {
+                self.lines.insert(row.key(), format!("kept the value {name}, of which the backup has another version"));
+            }
+            return true;
+        }
+        // An undo must bring back what this store has had.
+        if RowKind::of(row) == RowKind::PreviousTexts {
+            return true;
+        }
         let age_ms = self.alive_ms.zip(backup_ms).map(|(store_ms, backup_ms)| store_ms.saturating_sub(backup_ms));
         let is_skipped = age_ms > Some(self.max_downtime_ms) && RowKind::of(row) == RowKind::EphemeralInstances;
         self.skipped += u64::from(is_skipped);
@@ -80,7 +92,6 @@ impl<'a> Merge<'a> {
         let key = row.key();
         // Two stores give the same numbers to different change sets. The entries of their keys come along in the history.
         if matches!(key, RowKey::Configuration(RecordKey::ChangeSet(_)))
-            || matches!(key, RowKey::Configuration(RecordKey::Value(_))) && self.stored.has(&key)
             || self.stored.has_same(row)
             || self.stored.get(&key).is_some_and(|old| !is_change(&old, row))
         {
@@ -192,7 +203,7 @@ fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
         | RowKey::Subscription(_)
         | RowKey::Setting(SettingKey::RaftPosition)
         | RowKey::Configuration(RecordKey::Piece(..) | RecordKey::History(..) | RecordKey::Doubt)
-        | RowKey::Configuration(RecordKey::ChangeSet(_)) => return None,
+        | RowKey::Configuration(RecordKey::ChangeSet(_) | RecordKey::Previous(_)) => return None,
     };
     if merge.stored.has(key) {
         Some(format!("replaced the {name}"))

@@ -1,5 +1,6 @@
 //! Cuts a source into the parts in which references can stand. Whatever lies between them is a sign or a comment.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use toml_parser::lexer::TokenKind;
@@ -70,6 +71,39 @@ fn end_of(text: &str, start: usize, ends: impl Fn(u8) -> bool) -> usize {
             _ => return at,
         }
     }
+}
+
+/// Returns JSON with blanks in the place of its comments, which Spring and .NET allow. Line ends stay.
+pub(super) fn without_comments(json: &str) -> Cow<'_, str> {
+    let mut code = Cow::Borrowed(json);
+    let mut at = 0;
+    while let Some(rest) = json.as_bytes().get(at..).filter(|rest| !rest.is_empty()) {
+        let comment_bytes = match rest {
+            [b'"', ..] => {
+                at = end_of(json, at + 1, |byte| byte == b'"');
+                None
+            }
+            [b'/', b'/', ..] => Some(memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len())),
+            // A comment without an end stays, so that the syntax check finds it.
+            [b'/', b'*', inner @ ..] => match memchr::memmem::find(inner, b"*/") {
+                Some(length) => Some(length + "/**/".len()),
+                None => break,
+            },
+            _ => None,
+        };
+        if let Some(length) = comment_bytes {
+            let blank = |byte: &u8| if matches!(byte, b'\n' | b'\r') { char::from(*byte) } else { ' ' };
+            code.to_mut().replace_range(at..at + length, &String::from_iter(rest.iter().take(length).map(blank)));
+        }
+        at += comment_bytes.unwrap_or(1);
+    }
+    code
+}
+
+/// Whether XML says that its bytes are not UTF-8.
+pub(super) fn declares_other_charset(xml: &str) -> bool {
+    let Some(Ok(Xml::Declaration { encoding: Some(name), .. })) = Tokenizer::from(xml).next() else { return false };
+    !name.eq_ignore_ascii_case("UTF-8")
 }
 
 fn json(text: &str, add: Add<'_>) {

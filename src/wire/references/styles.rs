@@ -33,6 +33,15 @@ pub(super) fn remedy(style: Style) -> &'static str {
     }
 }
 
+/// Says what helps if a secret stands in a style that doesn't take every text.
+pub(super) fn remedy_for_secret(style: Style) -> &'static str {
+    if style == Style::YamlBlock {
+        r#"a secret needs double quotes around the whole value, so write this block as one such string, with \n for a line end and \" for an inner quote"#
+    } else {
+        r#"a secret needs double quotes around the whole value, with \" for an inner quote"#
+    }
+}
+
 /// Returns what ends a line within a slot and begins the next one.
 pub(super) fn line_end(style: Style, written: &str) -> String {
     if style != Style::YamlBlock {
@@ -45,18 +54,27 @@ pub(super) fn line_end(style: Style, written: &str) -> String {
 /// Returns `value` as it has to stand in a slot with this style and this [`line_end`].
 pub(super) fn escape<'v>(style: Style, line_end: &str, value: &'v str) -> Cow<'v, str> {
     match style {
-        Style::Verbatim | Style::YamlPlain { .. } | Style::TomlLiteral | Style::Bare => value.into(),
+        Style::Verbatim | Style::YamlPlain { .. } | Style::TomlLiteral | Style::Bare | Style::XmlCdata => value.into(),
         Style::YamlSingleQuoted => value.replace('\'', "''").into(),
         Style::YamlBlock => value.replace('\n', line_end).into(),
         Style::YamlDoubleQuoted | Style::JsonString | Style::TomlBasic => with_backslashes(style, value).into(),
         Style::PropertyKey | Style::PropertyValue => with_backslashes(style, value).into(),
         Style::XmlText | Style::XmlAttribute => with_entities(style, value).into(),
-        // Such a section has no escapes, so it is interrupted.
-        Style::XmlCdata if value.is_empty() || value.contains([']', '>', '\r']) => {
-            format!("]]>{}<![CDATA[", with_entities(style, value)).into()
-        }
-        Style::XmlCdata => value.into(),
     }
+}
+
+/// Returns the text of XML that means the same as a CDATA section with this `content`, whatever stands beside it.
+pub(super) fn in_place_of_section(content: &str) -> String {
+    with_entities(Style::XmlAttribute, content).replace(']', "&#93;")
+}
+
+/// Returns text of XML with a character reference for everything but ASCII.
+pub(super) fn in_ascii(text: &str) -> String {
+    let mut ascii = String::with_capacity(text.len());
+    for c in text.chars() {
+        if c.is_ascii() { ascii.push(c) } else { ascii += &format!("&#{};", u32::from(c)) }
+    }
+    ascii
 }
 
 fn with_backslashes(style: Style, value: &str) -> String {

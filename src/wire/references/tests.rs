@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::*;
+use crate::model::configuration::reference::Hazard;
 
 const REFERENCE: &str = "${nacre.value.x}";
 
 /// Fills `source`, in which `@` stands for the reference to `x`.
 fn filled(language: Kind, source: &str, value: Filling<'_>) -> Result<String, Flaw> {
     let source = source.replace('@', REFERENCE);
-    let text = fill(&read(language, &source)?, &source, &|name| if name == "x" { value } else { Filling::Missing })?;
-    verify(language, &source, &text).map(|()| text)
+    let template = read(language, ENCODINGS, &source)?;
+    let text = fill(&template, &source, &|name| if name == "x" { value } else { Filling::Missing })?;
+    verify(language, &template, &source, &text).map(|()| text)
 }
 
 /// Returns the keys of a document with the values as their parser prints them.
@@ -76,6 +78,8 @@ const PLACES: &[(Kind, &str, &str, bool)] = &[
     (Kind::Xml, "<r><a>&lt;@</a><z>end</z></r><!-- @ -->", "<@", true),
     (Kind::Xml, "<r><a v='@'/><z>end</z></r>", "@", true),
     (Kind::Xml, "<r><a><![CDATA[]@]]></a><z>end</z></r>", "]@", true),
+    (Kind::Xml, "<r><a>]]<![CDATA[@]>@]]>></a><z>end</z></r>", "]]@]>@>", true),
+    (Kind::Xml, "<?xml version='1.0' encoding='GBK'?><r><a><![CDATA[é@]]></a><z>end</z></r>", "é@", true),
     (Kind::Properties, "# @\na=@\nz=end", "@", true),
     (Kind::Properties, "a @\r\nz:end", "@", true),
     (Kind::Properties, "a = p,\\\n    @@\nz=end", "p,@@", true),
@@ -244,7 +248,7 @@ fn the_syntax_check_takes_references_wherever_values_can_stand() {
 /// Returns what a user is told about `source`, in which `@` stands for a secret with this text.
 fn told(language: Kind, source: &str, secret: &str) -> Result<(), Flaw> {
     let source = source.replace('@', REFERENCE);
-    let (template, value) = (read(language, &source)?, |_: &str| Filling::Secret(Some(secret)));
+    let (template, value) = (read(language, ENCODINGS, &source)?, |_: &str| Filling::Secret(Some(secret)));
     trial::with_stand_ins(language, &template, &source, &value)?;
     trial::with_secrets(language, &template, &source, &value).map(drop)
 }
@@ -291,5 +295,92 @@ fn what_a_user_is_told_does_not_depend_on_a_secret() {
             }
         }
         assert!(accepted > 0, "{language:?}");
+    }
+}
+
+#[test]
+fn xml_keeps_a_value_in_one_piece_and_in_its_charset() {
+    let latin = "<?xml version='1.0' encoding='ISO-8859-1'?>";
+    for (start, source, value, text) in [
+        ("", "<a><![CDATA[&@&]]></a>", "]>é", "<a><![CDATA[&]>é&]]></a>"),
+        ("", "<a><![CDATA[@]]></a>", "", "<a><![CDATA[]]></a>"),
+        ("", "<a><![CDATA[&@>]]></a>", "]]", "<a>&amp;&#93;&#93;&gt;</a>"),
+        ("", "<a><![CDATA[p@]]></a>", "\r", "<a>p&#13;</a>"),
+        (latin, "<a b='@'>@</a>", "é😀", "<a b='&#233;&#128512;'>&#233;&#128512;</a>"),
+        (latin, "<a><![CDATA[&@]]></a>", "é", "<a>&amp;&#233;</a>"),
+        ("<?xml version='1.0' encoding='utf-8'?>", "<a>@</a>", "é", "<a>é</a>"),
+    ] {
+        let filled = filled(Kind::Xml, &format!("{start}{source}"), Filling::Secret(Some(value))).unwrap();
+        assert_eq!(filled, format!("{start}{text}"));
+    }
+}
+
+#[test]
+fn only_level_7_has_encodings_and_comments_in_json() {
+    let commented = "{ // \"@\r \"a\": /* \" 配 @ */ \"/*@//\" } // @";
+    let expected = commented.replace("/*@", "/*\\\"").replace('@', REFERENCE);
+    assert_eq!(filled(Kind::Json, commented, Filling::Secret(Some("\""))).unwrap(), expected);
+    assert_eq!(told(Kind::Json, "{\"@\" /**/\n: 1}", "a"), Err(Flaw::SecretKey(1)));
+    assert!(filled(Kind::Json, "[\"@\"] /* open", Filling::Plain("1")).is_err());
+    let encoded = "${nacre.value.x|url} ${nacre.value.x|raw}";
+    assert_eq!(filled(Kind::Text, encoded, Filling::Plain("a-~ +%é")).unwrap(), "a-~%20%2B%25%C3%A9 a-~ +%é");
+
+    let old = format!("[1] // {REFERENCE}");
+    assert_eq!([Kind::Json, Kind::Text].map(|language| level(language, &old)), [Some(ENCODINGS), Some(VALUES)]);
+    assert_eq!([encoded, "[1] // none"].map(|source| level(Kind::Json, source)), [Some(ENCODINGS), None]);
+    assert_eq!(fill(&read(Kind::Json, VALUES, &old).unwrap(), &old, &|_| Filling::Plain("2")).unwrap(), "[1] // 2");
+    assert_eq!(read(Kind::Text, VALUES, encoded).unwrap_err(), Flaw::Malformed(1));
+}
+
+#[test]
+fn each_hazard_is_found_and_no_other() {
+    let value = |name: &str| if name == "x" { Filling::Secret(Some("s ")) } else { Filling::Plain("a://b") };
+    let url = |line| Some(Hazard::Url(line, "x".into()));
+    for (data_id, kind, source, expected) in [
+        ("a.YML", Kind::Json, "\"@\"", Some(Hazard::Languages { kind: Kind::Json, extension: Kind::Yaml })),
+        ("a.yaml", Kind::Text, "a: \"@\"", None),
+        ("com.shop", Kind::Yaml, "a: \"@\"", None),
+        ("a", Kind::Text, "@", Some(Hazard::NoLanguage("x".into()))),
+        ("a", Kind::Text, "${nacre.value.x|raw} ${nacre.value.y}", None),
+        ("a", Kind::Properties, "a=@", None),
+        ("a.conf", Kind::Text, "a://b\n@", None),
+        ("a.conf", Kind::Text, "@\n\na://b?@", url(3)),
+        ("a.properties", Kind::Text, "a=b://c\nd=e\\://\\\n  @", url(3)),
+        ("a.json", Kind::Text, "[\"a:\\/\\/@\"]", url(1)),
+        ("a.json", Kind::Text, "[\"a://b\",\"@\",\"a://b @\",\"@a://\"]", None),
+        ("a.yaml", Kind::Text, "a: \"${nacre.value.y}/@\"", url(1)),
+        ("a.yaml", Kind::Text, "a: \"b://${nacre.value.y}${nacre.value.x|url}${nacre.value.x|raw}\"", None),
+        ("a.xml", Kind::Text, "<a>\n p@\n</a>", Some(Hazard::Trimmed("x".into()))),
+        ("a.xml", Kind::Text, "<a b='@'>@p</a>", None),
+    ] {
+        let source = source.replace('@', REFERENCE);
+        let template = read(syntax::language(kind, data_id), ENCODINGS, &source).unwrap();
+        assert_eq!(
+            hazards::of_references(kind, data_id, &template, &source, &value),
+            Vec::from_iter(expected),
+            "{source}"
+        );
+    }
+}
+
+#[test]
+fn a_check_finds_what_no_value_can_mend() {
+    for (data_id, source, said) in [
+        ("a.yaml", "a: 1\nb: ${nacre.values.x}", "line 2: this is nearly a reference"),
+        ("a.yaml", "a: \"${nacre.secrets.x}", "line 1: this is nearly a reference"),
+        ("a.json", "[\"${ nacre.value.x}\"]", "nearly a reference"),
+        ("a", "${nacre.secret.x}", "nearly a reference"),
+        ("a", "${nacre.value.x }", "write a reference as"),
+        ("a", "${nacre.value.x|URL}", "only |url or |raw"),
+        ("a.json", "[\"@\",]", "needs a valid syntax"),
+        ("a.yaml", "a: \"\\@\"", "the value x can't stand here"),
+        ("a.yaml", "a: ${nacre.secretary} ${nacre.port} ${nacre.value} # ${nacre.secret.x}", ""),
+        ("a.json", "[\"@\"] // ${nacre.values.x}", ""),
+    ] {
+        let found = check(Kind::Text, data_id, &source.replace('@', REFERENCE)).map(|flaw| flaw.to_string());
+        assert!(
+            found.as_ref().map_or(said.is_empty(), |found| !said.is_empty() && found.contains(said)),
+            "{source}: {found:?}"
+        );
     }
 }

@@ -6,7 +6,7 @@
 
 use toml_parser::parser::{Event, EventKind, RecursionGuard, parse_document};
 
-use super::{Filling, fill, line_at, slots, verify};
+use super::{Filling, code_of, fill, line_at, slots, verify};
 use crate::model::configuration::Kind;
 use crate::model::configuration::reference::{Flaw, Style, Template};
 use crate::wire::syntax::{messages, yaml};
@@ -38,8 +38,8 @@ pub(crate) fn with_stand_ins<'v>(
             Err(Flaw::Missing(_)) => continue,
             filled => filled?,
         };
-        verify(language, source, &filled)?;
-        if let Some(offset) = marked_key(language, &filled) {
+        verify(language, template, source, &filled)?;
+        if let Some(offset) = marked_key(language, &code_of(template.allows_comments, &filled)) {
             return Err(Flaw::SecretKey(line_at(&filled, offset)));
         }
     }
@@ -53,8 +53,8 @@ pub(crate) fn with_secrets<'v>(
     source: &str,
     value: &dyn Fn(&str) -> Filling<'v>,
 ) -> Result<usize, Flaw> {
-    let size =
-        fill(template, source, value).and_then(|filled| verify(language, source, &filled).map(|()| filled.len()));
+    let size = fill(template, source, value)
+        .and_then(|filled| verify(language, template, source, &filled).map(|()| filled.len()));
     size.map_err(|flaw| {
         let secrets = match &flaw {
             Flaw::Unfit(_, names, _) => secrets_among(names, value),

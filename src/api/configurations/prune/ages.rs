@@ -3,6 +3,8 @@
 //! The numbers of the entries come from dates, so they say nothing about that. Each entry has a count of its own, under a
 //! hash of its key and number. An entry without a count is new. So a lost or outdated file only keeps entries longer.
 //!
+//! The previous text of a value is counted in the same way, under its random version.
+//!
 //! The file has 16 bytes for each entry: the hash and the age in seconds. A CRC-32 of them follows. All are little-endian.
 
 use std::collections::HashSet;
@@ -11,6 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::model::configuration::Key;
+use crate::model::configuration::value::ValueKey;
 use crate::registry::Configurations;
 use crate::store::datadir::DataDir;
 use crate::store::datadir::layout::HISTORY_AGES;
@@ -50,16 +53,20 @@ impl Ages {
             self.stored.1 = stored.len();
             stored
         });
+        let previous = table.all_previous();
         // The time is read last, so that no entry is counted from before its arrival.
         let (mut entries, now_s) = (table.oldest(u64::MAX, usize::MAX), run_time().as_secs());
         let passed_s = now_s.saturating_sub(std::mem::replace(&mut self.counted_s, now_s));
         let (mut ages, mut kept_keys) = (Vec::with_capacity(entries.len()), HashSet::new());
+        let mut count = |hash: u64| {
+            let age_s = age_in(&known, hash).map_or(0, |age_s| age_s.saturating_add(passed_s));
+            ages.push((hash, age_s));
+            age_s
+        };
+        previous.iter().for_each(|(_, value)| _ = count(value.version));
         entries.retain(|(key, number)| {
             let id = key.id();
-            let hash = id.rotate_left(32) ^ number;
-            let found = known.binary_search_by_key(&hash, |(hash, _)| *hash).ok().and_then(|at| known.get(at));
-            let age_s = found.map_or(0, |(_, age_s)| age_s.saturating_add(passed_s));
-            ages.push((hash, age_s));
+            let age_s = count(id.rotate_left(32) ^ number);
             // An import can bring earlier entries later, and the history of a key must get no hole.
             if age_s < days * DAY_S || (age_s < DAY_S && table.is_deletion(key, *number)) {
                 kept_keys.insert(id);
@@ -69,6 +76,13 @@ impl Ages {
         ages.sort_unstable();
         self.ages = Some(ages);
         entries
+    }
+
+    /// Returns the previous texts of values that were `days` old when [`overdue`](Self::overdue) last counted.
+    pub(super) fn overdue_previous(&self, table: &Configurations, days: u64) -> Vec<(ValueKey, u64)> {
+        let all = table.all_previous().into_iter().map(|(key, value)| (key, value.version));
+        all.filter(|(_, version)| age_in(self.ages.as_deref().unwrap_or_default(), *version) >= Some(days * DAY_S))
+            .collect()
     }
 
     pub(super) fn store_if_due(&mut self) {
@@ -90,6 +104,10 @@ impl Ages {
             }
         }
     }
+}
+
+fn age_in(ages: &[(u64, u64)], hash: u64) -> Option<u64> {
+    ages.get(ages.binary_search_by_key(&hash, |(hash, _)| *hash).ok()?).map(|(_, age_s)| *age_s)
 }
 
 fn read(dir: &DataDir) -> Vec<(u64, u64)> {

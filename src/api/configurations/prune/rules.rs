@@ -5,15 +5,18 @@
 //! | the retention | the entries with which this node has run for that long |
 //! | the quota's setting is exceeded | history until a tenth of the quota is free |
 //! | the disks carry less than there is | about as much as each new publication adds |
+//!
+//! The previous texts of values are history too. For lack of room, they only go when no entry is left.
 
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
 use crate::error::{Error, Result};
+use crate::model::configuration::value::ValueKey;
 use crate::model::configuration::{ConfigurationChange, Key};
 use crate::os::task::spawn_blocking;
-use crate::registry::Registry;
+use crate::registry::{Registry, value_weight};
 use crate::settings::ConfigurationSettings;
 
 /// The largest number of entries that one command removes.
@@ -69,7 +72,7 @@ impl Pruner {
         let (table, setting) = (node.registry().configurations(), node.settings().quota_bytes);
         let quota = if added > 0 { node.quota_bytes() } else { setting };
         let excess = |limit: usize| table.usage().bytes.saturating_sub(limit);
-        if excess(quota) == 0 || table.usage().revisions == 0 {
+        if excess(quota) == 0 || table.usage().history_bytes == 0 {
             return Ok(());
         }
         // Another publisher may make room meanwhile. A member that is behind may count history that is gone already.
@@ -113,11 +116,37 @@ async fn free(node: &impl Node, bytes: usize, reason: Reason) -> Result<usize> {
         let (size, chosen) = chosen.map_err(|_| Error::Unavailable("the node is stopping".into()))?;
         erase(node, &chosen, reason).await?;
         freed += size;
-        if chosen.last().is_none_or(|(key, number)| node.registry().configurations().revision(key, *number).is_some()) {
+        let Some((key, number)) = chosen.last() else {
+            return Ok(freed + free_previous(node, bytes - freed, reason).await?);
+        };
+        if node.registry().configurations().revision(key, *number).is_some() {
             break;
         }
     }
     Ok(freed)
+}
+
+/// Frees at least `bytes` of the previous texts of values, the largest first, and returns how many it has freed.
+async fn free_previous(node: &impl Node, bytes: usize, reason: Reason) -> Result<usize> {
+    let mut all = node.registry().configurations().all_previous();
+    all.sort_by_key(|(_, value)| value.size());
+    let mut chosen = Vec::new();
+    let mut freed = 0;
+    while freed < bytes
+        && let Some((key, value)) = all.pop()
+    {
+        freed += value_weight(&key, &value);
+        chosen.push((key, value.version));
+    }
+    erase_previous(node, &chosen, reason).await.map(|()| freed)
+}
+
+/// Erases the previous texts with these versions.
+pub(super) async fn erase_previous(node: &impl Node, texts: &[(ValueKey, u64)], reason: Reason) -> Result<()> {
+    for texts in texts.chunks(MAX_TRIMMED) {
+        node.erase(ConfigurationChange::DropPrevious(texts.to_vec()), texts.len(), reason).await?;
+    }
+    Ok(())
 }
 
 /// Erases these entries of the history.

@@ -2,8 +2,10 @@
 
 mod cluster;
 mod guesses;
+mod hazards;
 mod leaks;
 mod secrets;
+mod slips;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -81,7 +83,7 @@ async fn applications_get_the_filled_text_and_people_the_source() {
     assert_eq!(compare(address, "a.yaml", &md5("host: two\n")).text(), "");
     assert_ne!(compare(address, "a.yaml", &md5("host: one\n")).text(), "");
     wait_for_part(PATIENCE, "updated", || run(&server, "journal --kind value --json").out);
-    assert_eq!(store(&server, "inspect --json").json()["version"], 6);
+    assert_eq!(store(&server, "inspect --json").json()["version"], 7);
 }
 
 #[test]
@@ -225,9 +227,9 @@ fn bad_names_and_sizes_are_refused_and_filled_texts_count_against_the_quota() {
     set(address, "a", &format!("{largest}x")).expect_refusal(400, "a value may have 65536 bytes");
     run(&server, "values set a 1 --shared -n dev").refuses(2, "leave out");
     run(&server, "values set a 1 --shared --secret").refuses(2, "can't be secret");
-    run(&server, "values set a 1 --secret").refuses(2, "openssl rand -base64 32");
+    run(&server, "values set a 1 --secret").refuses(2, "run `nacre values key`");
     run(&server, "values set a=1").refuses(2, "the name of a value must have");
-    run(&server, "values set a").refuses(2, "standard input has no text");
+    run(&server, "values set a --plain").refuses(2, "standard input has no text");
     server
         .post(&format!("{VALUES}?namespaceId=dev"), "application/json", br#"{"name":"a","text":""}"#)
         .expect_refusal(400, "JSON");
@@ -278,7 +280,8 @@ fn a_backup_has_the_values_and_a_merge_only_adds_missing_ones() {
     set(address, "host", "new").expect_ok("set");
     run(&server, "values remove gone").is(0, &[]);
     server.term();
-    store(&server, "import --merge backup.jsonl").is(0, &["brought back the value public/gone"]);
+    store(&server, "import --merge backup.jsonl")
+        .is(0, &["  1 value\n", "brought back the value public/gone", "kept the value public/host"]);
     server.restart();
     assert_eq!(server.configuration("a.yaml").text(), "host: new\n");
     assert_eq!(server.fetch_json(VALUES)[0]["text"], "old");

@@ -60,6 +60,12 @@ fn assert_clean(place: &str, bytes: &[u8]) {
 async fn use_secret(server: &Server, port: u16) -> [Client; 2] {
     let mut said = Vec::new();
     wait_for_part(PATIENCE, "is set", || run(server, &format!("values set pw {MARK}1 --secret")).out);
+    // These leave the secret as the previous text of a removed value. `pw` gets a previous text below.
+    for line in
+        [format!("set old {MARK}3 --secret"), "remove old".into(), "undo old --json".into(), "remove old".into()]
+    {
+        said.push(run(server, &format!("values {line}")).is(0, &[]).printed());
+    }
     said.push(run(server, &format!("configs apply {} --yes", folder_with(server, SOURCE))).is(0, &[]).printed());
     server.try_publish("a.yaml", SOURCE, &[("betaIps", "127.0.0.9")]).unwrap().expect_ok("a gray release");
     let mut clients = [Client::connect_lively(port).await, Client::connect_lively(port).await];

@@ -1,4 +1,4 @@
-//! Waits until the listeners of a plan's keys have their texts.
+//! Waits until the listeners of some keys have their texts.
 //!
 //! A client of Nacos 1.x doesn't listen between two polls, and one that fails on its new text may never poll again. So
 //! the listeners are counted before the change, and as many of each application have to come back.
@@ -6,10 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::server::Server;
 use crate::error::Result;
 use crate::model::is_app_name;
-use crate::wire::change_set::{Action, Audience, Listener, Plan};
+use crate::wire::change_set::{Audience, Listener};
 
 const PAUSE: Duration = Duration::from_millis(250);
 const USUAL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -19,28 +18,28 @@ const TIMEOUT_AFTER_START: Duration = Duration::from_secs(65);
 /// A key, and the address and the application of its listeners.
 type Place = (String, String, String);
 
+/// Asks a server who listens to some keys.
+type Asking<'s> = &'s dyn Fn(&[String]) -> Result<Audience>;
+
 pub(super) struct Watch<'s> {
-    server: &'s Server,
+    audience: Asking<'s>,
     keys: Vec<String>,
     /// The number of listeners before the change.
     expected: BTreeMap<Place, usize>,
 }
 
 impl<'s> Watch<'s> {
-    /// Watches the keys that `plan` changes. If there are none, an earlier run may have given up, so all keys count.
-    pub(super) fn begin(server: &'s Server, plan: &Plan) -> Result<Self> {
-        let watched = plan.entries.iter().filter(|entry| entry.action != Action::Unchanged || plan.changes_nothing());
-        let mut keys: Vec<String> = watched.map(|entry| entry.name()).collect();
-        keys.dedup();
-        let expected = counts(server.audience(&keys)?.listeners.into_iter());
-        Ok(Self { server, keys, expected })
+    /// This must be called before the change. The `keys` have the form `NAMESPACE/GROUP/DATAID`.
+    pub(super) fn begin(audience: Asking<'s>, keys: Vec<String>) -> Result<Self> {
+        let expected = counts(audience(&keys)?.listeners.into_iter());
+        Ok(Self { audience, keys, expected })
     }
 
     /// Returns the number of listeners that have their texts, and a sentence for each that doesn't after `timeout`.
     pub(super) fn finish(&self, timeout: Option<Duration>) -> (usize, Vec<String>) {
         let began = Instant::now();
         loop {
-            let audience = self.server.audience(&self.keys);
+            let audience = (self.audience)(&self.keys);
             let follows_start = audience.as_ref().is_ok_and(|audience| !audience.awaited.is_empty());
             let timeout = timeout.unwrap_or(if follows_start { TIMEOUT_AFTER_START } else { USUAL_TIMEOUT });
             let (count, behind) = match audience {
@@ -52,6 +51,14 @@ impl<'s> Watch<'s> {
             }
             std::thread::sleep(PAUSE);
         }
+    }
+}
+
+/// Sums up what [`Watch::finish`] has returned.
+pub(super) fn summary(count: usize, behind: &[String]) -> String {
+    match (count, behind.len()) {
+        (0, 0) => "No client listens to these configurations.".to_owned(),
+        (_, behind) => format!("Listeners: {count} up to date, {behind} not."),
     }
 }
 

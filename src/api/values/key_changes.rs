@@ -1,0 +1,70 @@
+//! Gives a running node other keys for secrets.
+//!
+//! A reload reads all keys again. A node without any also looks for its file whenever it has to encrypt a secret. It
+//! never makes a key by itself, because a container may lose that file.
+
+use std::sync::Arc;
+
+use super::keys::Keys;
+use super::table;
+use crate::api::App;
+use crate::error::{Error, Result};
+use crate::model::configuration::value::KeyId;
+use crate::model::plural;
+use crate::registry::{Change, Known};
+use crate::settings::Config;
+
+/// Fails if the node would lose the key of a secret that applications can read now.
+pub(crate) fn check_reload(app: &App, config: &Config) -> Result<()> {
+    let keys = Keys::new(&config.secret_keys.0);
+    let is_lost = |known: &Known| known.text.is_some() && known.value.sealed().is_some_and(|one| !keys.has(one.key));
+    let lost = Vec::from_iter(table(app).secrets(is_lost).into_iter().map(|(key, _)| key));
+    if lost.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Setup(format!(
+        "the settings no longer have the key of these secrets: {}; put it back, and run `nacre values reseal` before \
+         you remove a key",
+        plural::some_of(&lost)
+    )))
+}
+
+/// Uses the keys of a configuration that has been read again.
+pub(crate) fn follow(app: &App, config: &Config) {
+    let mut file = app.values.key_file.lock();
+    file.clone_from(&config.key_file);
+    install(app, &config.secret_keys.0);
+}
+
+/// Returns the id of the key that encrypts.
+pub(super) fn first_id(app: &App) -> Result<KeyId> {
+    let file = app.values.key_file.lock();
+    let first = || app.values.keys().ids().next();
+    let path = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
+    let mut warnings = Vec::new();
+    if first().is_none() {
+        let unusable =
+            |allowed| Error::Input(format!("the key for secrets needs {allowed}, unlike {}", path.display()));
+        install(app, &file.read(&mut warnings).map_err(unusable)?);
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    }
+    first().ok_or_else(|| {
+        Error::Input(format!(
+            "this node can read no key for secrets in {}; run `nacre values key` in its home directory, or start it with \
+             NACRE_SECRETS_KEY",
+            path.display()
+        ))
+    })
+}
+
+/// Replaces the keys, and wakes the listeners of the texts that can be filled now.
+fn install(app: &App, configured: &[Vec<u8>]) {
+    let keys = Arc::new(Keys::new(configured));
+    if keys.ids().eq(app.values.keys().ids()) {
+        return;
+    }
+    let filled = table(app).fill_with(keys.clone());
+    *app.values.keys.lock() = keys;
+    app.push.note(&[Change::Filled(filled)]);
+    tracing::info!(keys = configured.len(), "the keys for secrets have changed");
+}
