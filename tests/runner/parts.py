@@ -42,6 +42,7 @@ WEIGHTS = {
     "interop java-*-canary*": 0.5,
     "interop java-*-watch*": 0.5,
     "interop java-maintainer": 0.5,
+    "interop passwords": 0.5,
     # These run several JVMs.
     "interop defects": 2,
     "interop deploy": 2,
