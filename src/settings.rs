@@ -291,13 +291,14 @@ impl Config {
     /// Adopts new values from `later`, a configuration that was read while the node runs. Properties that need a
     /// restart keep their old values. Afterwards, [`diff()`] only finds these properties.
     ///
-    /// This function changes the fields `settings`, `members`, `named_by`, `auth`, `guards`, `tls` and `member_tls`. The
-    /// running parts get all other values from `later` itself.
+    /// This function changes the fields `settings`, `members`, `named_by`, `auth`, `guards`, `tls`, `member_tls` and
+    /// `secret_keys`. The running parts get all other values from `later` itself.
     pub(crate) fn take_live(&mut self, later: Config) {
         self.auth = later.auth.clone();
         self.guards = later.guards.clone();
         self.tls = later.tls.clone();
         self.member_tls = later.member_tls.clone();
+        self.secret_keys = later.secret_keys.clone();
         let is_live: Vec<bool> = later.settings.iter().map(|new| diff::is_live(new.key, self, &later)).collect();
         for ((setting, new), _) in
             self.settings.iter_mut().zip(later.settings).zip(is_live).filter(|(_, is_live)| *is_live)

@@ -76,7 +76,10 @@ const TROUBLES: [(&str, u64, &str, Condition); 22] = [
     (troubles::UNFILLED, 0, "all configurations have their values again", troubles::unfilled),
     (troubles::MISREAD, 0, "applications read all values exactly again", hazards::trouble),
     (troubles::KEY, 0, "the node has the keys of all secrets again", |app| {
-        Some(of_node(app, &troubles::lacking_key(app.registry.configurations())?))
+        Some(of_node(
+            app,
+            &troubles::lacking_key(app.registry.configurations()).or_else(|| troubles::retired_key(app))?,
+        ))
     }),
     (troubles::LOCKED_OUT, 0, "no listener lacks the permission for a secret", |app| {
         Some(of_node(app, &rights::trouble(app)?))

@@ -93,7 +93,7 @@ enum ValuesCommand {
 
 #[derive(Debug, clap::Args)]
 struct SetFlags {
-    /// Name of the value: letters, digits, -, _ and .
+    /// Name of the value: letters, digits, dots, - and _
     name: String,
     /// Text of the value, or - for standard input [default: standard input]
     ///

@@ -127,7 +127,6 @@ impl Reload {
             access::Lacks::of_config(&config).check(&access::hosts_of_peers(&app.members))?;
             access::check_password(&config, app.registry.settings())?;
             crate::api::dns::check_reload(&app, &config)?;
-            key_changes::check_reload(&app, &config)?;
             let auth = accounts::options(&config)?;
             let servers = accounts::servers(&config)?;
             Ok((config, auth, servers))
@@ -140,8 +139,9 @@ impl Reload {
         }
         let found = settings::diff(&self.config, &new);
         if found.live.is_empty() {
-            // The trusted certificates and the keys in their file may be new even if no property is.
+            // The node may have found a key by itself, which has gone since.
             key_changes::follow(&self.app, &new);
+            // The trusted certificates may be new even if no property is.
             *self.app.outsiders.servers.write() = servers;
             new_password::apply(&new, &self.app).await;
             return Ok(found);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::auth::LOGIN_SWITCHES;
 use super::tls::CERTIFICATE_KEY;
-use super::{Config, Key, MEMBERS_KEY, Member, NamedBy};
+use super::{Config, Key, MEMBERS_KEY, Member, NamedBy, secrets};
 
 /// The names of the properties whose values differ between two configurations: the one in use and the one that was read
 /// now.
@@ -37,6 +37,7 @@ pub(crate) fn diff(before: &Config, after: &Config) -> Diff {
             MEMBERS_KEY => uses_address_server(before, after) || members(before) == members(after),
             // Certificates are renewed regularly. So the file may have new contents although its name is the same.
             CERTIFICATE_KEY => old.text == new.text && before.tls.chain() == after.tls.chain(),
+            secrets::KEY_FILE => old.text == new.text && before.secret_keys == after.secret_keys,
             // An explicit `false` is a decision, and the default is none.
             name if LOGIN_SWITCHES.contains(&name) => old.text == new.text && before.is_set(name) == after.is_set(name),
             _ => old.text == new.text,

@@ -14,7 +14,7 @@ use crate::model::encoding;
 use crate::os::rights;
 
 const KEY: &str = "nacre.secrets.key";
-const KEY_FILE: &str = "nacre.secrets.key-file";
+pub(super) const KEY_FILE: &str = "nacre.secrets.key-file";
 const USUAL_FILE: &str = "conf/secrets.key";
 const MIN_KEY_BYTES: usize = 32;
 const MAX_FILE_BYTES: u64 = 64 << 10;

@@ -17,6 +17,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("telemetry::rolling", "logs"),
     ("settings::template", "the settings of `nacre init`"),
     ("cli::configs::pull", "the user's folder of configurations"),
+    ("cli::values::key", "the key for secrets"),
     ("cli::store", "a scratch folder"),
     ("measure::bench", "a scratch folder"),
     ("measure::drill::process", "the output of a server"),

@@ -298,11 +298,8 @@ impl Planner<'_> {
                 entry.warnings.push(preview::VALUES_STAY.into());
             }
             let source = wanted.map_or_else(|| texts::string(self.app, &after.text), |one| Ok(one.text.clone()))?;
-            let trial = Trial::of(table, key, after, &source);
-            flaw = flaw.or(trial.outcome.clone().err());
-            if minds_hazards && flaw.is_none() {
-                flaw = hazards::of_references(table, key, after, &source, &trial);
-            }
+            flaw =
+                flaw.or_else(|| Trial::of(table, key, after, &source).flaw(table, key, after, &source, minds_hazards));
         }
         match flaw {
             Some(flaw) if self.options.is_preload => entry.warnings.push(flaw.to_string()),

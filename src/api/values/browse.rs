@@ -151,10 +151,7 @@ fn review_texts(table: &Configurations, publication: Publication, refuses_hazard
     let mut secrets = Vec::new();
     if content.has_references() {
         let trial = Trial::of(table, &key, &content, &text);
-        flaw = flaw.or(trial.outcome.clone().err());
-        if refuses_hazards && flaw.is_none() {
-            flaw = hazards::of_references(table, &key, &content, &text, &trial);
-        }
+        flaw = flaw.or_else(|| trial.flaw(table, &key, &content, &text, refuses_hazards));
         for (name, found) in trial.template.names.iter().zip(&trial.used) {
             let (kind, text) = describe(found.as_ref());
             review.references.push(Reference { name: name.to_string(), kind, text });

@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::model::configuration::reference::Flaw;
 use crate::model::configuration::value::{Body, MAX_VALUE_BYTES, SHARED, Value, ValueKey};
 use crate::model::configuration::{ConfigurationChange, Key, Signature};
+use crate::model::format::PREVIOUS_TEXTS;
 use crate::model::guard::Expect;
 use crate::model::plural::some_of;
 use crate::registry::{Configurations, Known, value_weight};
@@ -46,6 +47,7 @@ pub(crate) async fn undo(app: &App, by: &Publisher, namespace: &str, name: &str)
         let mut present = Present::read(app, by, &key).await?;
         let Some(previous) = present.previous.take() else {
             rights::require_knowledge(app, &by.admitted, &key)?;
+            app.members.require_level(PREVIOUS_TEXTS)?;
             return Err(Error::Input(format!("the value {key} has no previous text")));
         };
         for value in present.value.iter().map(|known| &known.value).chain([&previous]) {

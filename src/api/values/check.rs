@@ -24,7 +24,7 @@ pub(in crate::api) struct Trial {
     pub(super) template: Arc<Template>,
     pub(super) used: Box<Used>,
     /// The size of the filled text in bytes.
-    pub(in crate::api) outcome: Result<usize, Flaw>,
+    pub(super) outcome: Result<usize, Flaw>,
 }
 
 impl Trial {
@@ -53,6 +53,25 @@ impl Trial {
         let checked = if is_rotation { Ok(()) } else { trial::with_stand_ins(language, &template, source, &value) };
         let outcome = checked.and_then(|()| trial::with_secrets(language, &template, source, &value));
         Self { template, used, outcome }
+    }
+
+    /// Returns why the `source` of `content` can't be published under a key.
+    pub(in crate::api) fn flaw(
+        &self,
+        table: &Configurations,
+        key: &Key,
+        content: &Content,
+        source: &str,
+        minds_hazards: bool,
+    ) -> Option<Flaw> {
+        match &self.outcome {
+            Err(flaw) => Some(flaw.clone()),
+            Ok(_) if minds_hazards => hazards::first_new(self.hazards(key, content.kind, source), || {
+                let same = table.texts(key).into_iter().filter(|one| one.content.text == content.text);
+                same.flat_map(|one| hazards::of_stored(table, key, &one.content, source)).collect()
+            }),
+            Ok(_) => None,
+        }
     }
 
     /// Returns what the source would count for in the quota.
@@ -174,13 +193,8 @@ fn try_all(
             let unpacked = carried.get(&text.id).and_then(|pieces| String::from_utf8(text.unpack(pieces)?).ok());
             let source = unpacked.map_or_else(|| table.source_text(text), Ok).map_err(|flaw| refusal(&key, &flaw))?;
             let trial = Trial::of(table, &key, &content, &source);
-            if let Err(flaw) = &trial.outcome
-                && !rules.takes_flaws
-            {
-                return Err(refusal(&key, flaw));
-            }
-            if rules.refuses_hazards
-                && let Some(flaw) = hazards::of_references(table, &key, &content, &source, &trial)
+            if !rules.takes_flaws
+                && let Some(flaw) = trial.flaw(table, &key, &content, &source, rules.refuses_hazards)
             {
                 return Err(refusal(&key, &flaw));
             }
@@ -241,8 +255,8 @@ pub(in crate::api) async fn require_kept_secrets(app: &App, by: &Publisher, new:
     let dropped = configurations::work(app, by.peer, move || dropped_secrets(registry.configurations(), &new)).await?;
     dropped.first().map_or(Ok(()), |name| {
         Err(Error::Input(format!(
-            "{key}: the new text drops the reference to the secret {name}, so it may have the secret itself; edit the \
-             source, which `nacre configs get` prints, or publish with force=true"
+            "{key}: the new text drops the reference to the secret {name}, which the present text or a gray release has, \
+             so it may have the secret itself; edit the source, which `nacre configs get` prints, or publish with force=true"
         )))
     })
 }

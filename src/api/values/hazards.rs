@@ -41,20 +41,6 @@ pub(super) fn first_new(after: Vec<Hazard>, before: impl FnOnce() -> Vec<Hazard>
     after.into_iter().find(|hazard| !before.contains(hazard)).map(Flaw::Hazard)
 }
 
-/// Returns a hazard that the references of `content` would bring to a key. `trial` is that of its `source`.
-pub(in crate::api) fn of_references(
-    table: &Configurations,
-    key: &Key,
-    content: &Content,
-    source: &str,
-    trial: &Trial,
-) -> Option<Flaw> {
-    first_new(trial.hazards(key, content.kind, source), || {
-        let same = table.texts(key).into_iter().filter(|one| one.content.text == content.text);
-        same.flat_map(|one| stored(table, key, &one.content, source)).collect()
-    })
-}
-
 /// Returns a near miss of a reference that `source` would bring to a key. Unless that is small, this is slow work.
 pub(in crate::api) fn slip(table: &Configurations, key: &Key, kind: Kind, source: &str) -> Option<Flaw> {
     let found = hazards::slip(syntax::language(kind, key.data_id()), source)?;
@@ -63,7 +49,7 @@ pub(in crate::api) fn slip(table: &Configurations, key: &Key, kind: Kind, source
 }
 
 /// Returns all hazards of a stored text.
-fn stored(table: &Configurations, key: &Key, content: &Content, source: &str) -> Vec<Hazard> {
+pub(super) fn of_stored(table: &Configurations, key: &Key, content: &Content, source: &str) -> Vec<Hazard> {
     let mut found = Vec::from_iter(hazards::slip(syntax::language(content.kind, key.data_id()), source));
     if content.has_references() {
         found.extend(Trial::of(table, key, content, source).hazards(key, content.kind, source));
@@ -84,7 +70,7 @@ impl Audit {
         for key in keys {
             let hazard = table.texts(&key).iter().find_map(|one| {
                 let source = table.source_text(&one.content.text).ok()?;
-                stored(table, &key, &one.content, &source).into_iter().next()
+                of_stored(table, &key, &one.content, &source).into_iter().next()
             });
             match hazard {
                 Some(hazard) => self.found.lock().insert(key, hazard),

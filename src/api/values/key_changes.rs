@@ -1,7 +1,8 @@
 //! Gives a running node other keys for secrets.
 //!
 //! A reload reads all keys again. A node without any also looks for its file whenever it has to encrypt a secret. It
-//! never makes a key by itself, because a container may lose that file.
+//! never makes a key by itself, because a container may lose that file. A key that leaves the settings still decrypts until
+//! the node ends. So a lost or mistyped file takes no secret from applications, and a reseal can rescue them all.
 
 use std::sync::Arc;
 
@@ -10,24 +11,8 @@ use super::table;
 use crate::api::App;
 use crate::error::{Error, Result};
 use crate::model::configuration::value::KeyId;
-use crate::model::plural;
-use crate::registry::{Change, Known};
+use crate::registry::Change;
 use crate::settings::Config;
-
-/// Fails if the node would lose the key of a secret that applications can read now.
-pub(crate) fn check_reload(app: &App, config: &Config) -> Result<()> {
-    let keys = Keys::new(&config.secret_keys.0);
-    let is_lost = |known: &Known| known.text.is_some() && known.value.sealed().is_some_and(|one| !keys.has(one.key));
-    let lost = Vec::from_iter(table(app).secrets(is_lost).into_iter().map(|(key, _)| key));
-    if lost.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Setup(format!(
-        "the settings no longer have the key of these secrets: {}; put it back, and run `nacre values reseal` before \
-         you remove a key",
-        plural::some_of(&lost)
-    )))
-}
 
 /// Uses the keys of a configuration that has been read again.
 pub(crate) fn follow(app: &App, config: &Config) {
@@ -57,9 +42,19 @@ pub(super) fn first_id(app: &App) -> Result<KeyId> {
     })
 }
 
+/// Fails if the key file has changed since it was read. A reseal would then use the key that is about to be removed.
+pub(super) fn require_reloaded(app: &App) -> Result<()> {
+    let file = app.values.key_file.lock();
+    let in_file = Keys::new(&file.read(&mut Vec::new()).unwrap_or_default());
+    if app.values.key_ids().ends_with(&Vec::from_iter(in_file.ids())) {
+        return Ok(());
+    }
+    Err(Error::Input(format!("the keys in {} have changed; reload the node first", file.path.display())))
+}
+
 /// Replaces the keys, and wakes the listeners of the texts that can be filled now.
 fn install(app: &App, configured: &[Vec<u8>]) {
-    let keys = Arc::new(Keys::new(configured));
+    let keys = Arc::new(app.values.keys().followed_by(configured));
     if keys.ids().eq(app.values.keys().ids()) {
         return;
     }

@@ -3,6 +3,8 @@
 //! The key of the cipher and the id of a key are HMAC-SHA256 of two fixed words under the configured bytes. Each secret
 //! has a random nonce, and is bound to its namespace and name, so it can't be moved to a name that somebody else may read.
 
+use std::sync::Arc;
+
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::hmac;
 
@@ -10,30 +12,49 @@ use crate::error::{Error, Result};
 use crate::model::configuration::Piece;
 use crate::model::configuration::value::{KeyId, Sealed, ValueKey, key_id};
 
-/// The keys of this node. The first one encrypts.
-pub(super) struct Keys(Vec<(KeyId, LessSafeKey)>);
+/// The keys of this node.
+pub(super) struct Keys {
+    /// Those of the settings. The first one encrypts.
+    configured: Vec<Cipher>,
+    /// Those that have left the settings since the start. They still decrypt, so that their secrets can be resealed.
+    retired: Vec<Cipher>,
+}
+
+type Cipher = (KeyId, Arc<LessSafeKey>);
 
 impl Keys {
     pub(super) fn new(configured: &[Vec<u8>]) -> Self {
         let derive = |bytes: &Vec<u8>| {
             let key = hmac::Key::new(hmac::HMAC_SHA256, bytes);
             let cipher = UnboundKey::new(&AES_256_GCM, hmac::sign(&key, b"nacre secrets cipher").as_ref()).ok()?;
-            Some((key_id(bytes)?, LessSafeKey::new(cipher)))
+            Some((key_id(bytes)?, Arc::new(LessSafeKey::new(cipher))))
         };
-        Self(configured.iter().filter_map(derive).collect())
+        Self { configured: configured.iter().filter_map(derive).collect(), retired: Vec::new() }
     }
 
+    /// Returns the keys of new settings, with the others of these as retired ones.
+    pub(super) fn followed_by(&self, configured: &[Vec<u8>]) -> Self {
+        let new = Self::new(configured);
+        Self { retired: self.all().filter(|(id, _)| !new.has(*id)).cloned().collect(), ..new }
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Cipher> {
+        self.configured.iter().chain(&self.retired)
+    }
+
+    /// Returns the ids of the keys in the settings.
     pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
-        self.0.iter().map(|(id, _)| *id)
+        self.configured.iter().map(|(id, _)| *id)
     }
 
+    /// Whether the settings have this key.
     pub(super) fn has(&self, id: KeyId) -> bool {
         self.ids().any(|own| own == id)
     }
 
     pub(super) fn seal(&self, name: &ValueKey, text: &str) -> Result<Sealed> {
         let failed = || Error::Unavailable("the secret can't be encrypted".into());
-        let (id, cipher) = self.0.first().ok_or_else(failed)?;
+        let (id, cipher) = self.configured.first().ok_or_else(failed)?;
         let (mut nonce, mut bytes) = ([0; NONCE_LEN], text.as_bytes().to_vec());
         getrandom::fill(&mut nonce).map_err(|_| failed())?;
         let bound = Aad::from(name.as_str());
@@ -44,7 +65,7 @@ impl Keys {
     }
 
     pub(super) fn open(&self, name: &ValueKey, sealed: &Sealed) -> Option<String> {
-        let (_, cipher) = self.0.iter().find(|(id, _)| *id == sealed.key)?;
+        let (_, cipher) = self.all().find(|(id, _)| *id == sealed.key)?;
         let (nonce, rest) = sealed.bytes.as_ref().split_first_chunk::<NONCE_LEN>()?;
         let mut bytes = rest.to_vec();
         let text =

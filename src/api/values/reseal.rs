@@ -19,6 +19,7 @@ pub(crate) async fn all(app: &App, by: &Publisher) -> Result<Resealed> {
     require_access(app, &by.admitted, ADMIN, || Names::group("*", "*"))?;
     current::require(app).await?;
     let first = key_changes::first_id(app)?;
+    key_changes::require_reloaded(app)?;
     let locked = table(app).secrets(|known| known.text.is_none());
     let mut done = Resealed { resealed: 0, lacking_key: locked.iter().map(|(key, _)| key.to_string()).collect() };
     let secrets = table(app).secrets(|_| true).into_iter().map(|(key, known)| (key, known.value));

@@ -46,6 +46,21 @@ pub(in crate::api) fn lacking_key(table: &Configurations) -> Option<String> {
     ))
 }
 
+/// Names the secrets that this node can only decrypt until it ends.
+pub(in crate::api) fn retired_key(app: &App) -> Option<String> {
+    let keys = app.values.keys();
+    let at_risk = table(app).secrets(|known| known.value.sealed().is_some_and(|sealed| !keys.has(sealed.key)));
+    let at_risk = Vec::from_iter(at_risk.iter().filter(|(_, known)| known.text.is_some()).map(|(key, _)| key));
+    if at_risk.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "the settings no longer have the key of these secrets, so they can't be read after a restart: {}; put that key \
+         back, or run `nacre values reseal` with another one",
+        plural::some_of(&at_risk)
+    ))
+}
+
 /// Returns the keys that stored secrets need, and this node lacks. A key that no secret needs yet is not among them,
 /// so members can get a new one in turn.
 pub(in crate::api) fn lacking_keys(app: &App) -> Vec<KeyId> {

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::cli::terminal;
 use crate::error::{Error, Result};
 use crate::os::rights::{self, Account, WithMode as _, runs_as_root};
-use crate::os::sync::sync_folder;
+use crate::os::sync::{sync_file, sync_folder};
 use crate::settings::Config;
 
 const KEY_BYTES: usize = 32;
@@ -29,14 +30,22 @@ pub(super) fn make(home: Option<PathBuf>, adds: bool) -> Result<(PathBuf, String
     config.key_file.check_place().map_err(misplaced)?;
     append(&path, &config.data_dir, has_key)
         .map_err(|error| Error::Setup(format!("{} can't be written: {error}", path.display())))?;
+    if !config.data_dir.exists() {
+        terminal::remark("no node has run in this directory yet; if yours has another home directory, use --home");
+    }
+    let shown = path.display();
     let advice = if has_key {
-        "The new key is the last line of {}. Keep a copy, because no backup has it.\n\
-         Copy the file to the other members of a cluster, and reload each node with SIGHUP.\n"
+        format!(
+            "The new key is the last line of {shown}. Keep a copy, because no backup has it.\n\
+             Copy the file to the other members of a cluster, and reload each node with SIGHUP.\n"
+        )
     } else {
-        "The key is in {}. Keep a copy, because no backup has it, and secrets can't be read without it.\n\
-         In a cluster, copy the file to the other members, and reload them with SIGHUP.\n"
+        format!(
+            "The key is in {shown}. Keep a copy, because no backup has it, and secrets can't be read without it.\n\
+             In a cluster, copy the file to the other members, and reload them with SIGHUP.\n\
+             If this node runs with a key that you have lost, reload it too, and run `nacre values reseal`.\n"
+        )
     };
-    let advice = advice.replace("{}", &path.display().to_string());
     Ok((path, advice))
 }
 
@@ -64,6 +73,6 @@ fn append(path: &Path, data_dir: &Path, has_key: bool) -> io::Result<()> {
     getrandom::fill(&mut key).map_err(io::Error::other)?;
     let start = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
     file.write_all(format!("{start}{}\n", STANDARD.encode(key)).as_bytes())?;
-    file.sync_all()?;
+    sync_file(&file)?;
     sync_folder(folder)
 }

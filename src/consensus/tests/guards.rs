@@ -268,5 +268,5 @@ fn the_bytes_and_the_numbers_are_those_of_level_7() {
         assert_eq!((encoded.level(), format!("{:?}", encoded.command().unwrap())), (GUARDS, format!("{command:?}")));
         hasher.update(&encoded.0);
     }
-    assert_eq!(hasher.finalize(), 472_982_714);
+    assert_eq!(hasher.finalize(), 2_951_629_458);
 }

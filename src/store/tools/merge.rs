@@ -15,6 +15,7 @@ use std::sync::Arc;
 use super::index::Index;
 use super::reading::Rows;
 use crate::error::one_line;
+use crate::model::configuration::value::{SHARED, ValueKey};
 use crate::model::configuration::{Configuration, Key, Operation, Record, RecordKey, Revision, Signature};
 use crate::model::kind::RowKind;
 use crate::model::plural::counted;
@@ -184,7 +185,12 @@ fn describe(merge: &Merge<'_>, key: &RowKey) -> Option<String> {
         }
         RowKey::Configuration(RecordKey::Beta(key)) => (format!("beta text of {key}"), true),
         RowKey::Configuration(RecordKey::Variant(key, name)) => (format!("variant {name} of {key}"), true),
-        RowKey::Configuration(RecordKey::Value(key)) => (format!("value {key}"), true),
+        RowKey::Configuration(RecordKey::Value(key)) => {
+            let shared = RowKey::Configuration(RecordKey::Value(ValueKey::new(SHARED, key.name())));
+            let effect =
+                if merge.stored.has(&shared) { ", which applications get in place of the shared one" } else { "" };
+            (format!("value {key}{effect}"), true)
+        }
         RowKey::Setting(SettingKey::User(name)) => (format!("user {name}, with the password in the backup"), true),
         RowKey::Setting(SettingKey::Role { role, user }) => (format!("role {role} of {user}"), true),
         RowKey::Setting(SettingKey::Permission { role, resource, action }) => {

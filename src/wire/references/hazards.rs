@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 use regex::bytes::Regex;
 
 use super::{Filling, code_of, encoded, line_at, slots, styles};
-use crate::model::configuration::Kind;
 use crate::model::configuration::reference::{self, Hazard, Reference, Slot, Style, Template};
+use crate::model::configuration::{Kind, MAX_TEXT_BYTES};
 
 /// What people write in the place of a reference. Spring takes it for a property of the application.
 static SLIP: LazyLock<Option<Regex>> =
@@ -103,16 +103,25 @@ impl Lines<'_> {
 
 /// Returns the names of the values that bring a blank to the beginning or to the end of a `parsed` slot.
 fn with_blank_at_edge<'p, 'v>(parsed: &'p str, value: &dyn Fn(&str) -> Filling<'v>) -> Vec<&'p str> {
+    let mut filled = String::new();
+    let mut places = Vec::new();
+    let mut end = 0;
+    for (place, found) in reference::find(parsed) {
+        let Some(found) = found else { continue };
+        // Such a text can't be filled anyway.
+        if filled.len() > MAX_TEXT_BYTES {
+            return Vec::new();
+        }
+        filled += parsed.get(end..place.start).unwrap_or_default();
+        let start = filled.len();
+        filled += &encoded(found, value);
+        places.push((start..filled.len(), found.name));
+        end = place.end;
+    }
+    filled += parsed.get(end..).unwrap_or_default();
     // These are the characters that Java's `trim` drops.
     let is_blank = |c: char| c <= ' ';
-    let inner = parsed.trim_matches(is_blank);
-    let mut names = Vec::new();
-    for (place, found) in reference::find(inner) {
-        let Some(found) = found else { continue };
-        let text = || encoded(found, value);
-        if place.start == 0 && text().starts_with(is_blank) || place.end == inner.len() && text().ends_with(is_blank) {
-            names.push(found.name);
-        }
-    }
-    names
+    let kept = filled.len() - filled.trim_start_matches(is_blank).len()..filled.trim_end_matches(is_blank).len();
+    places.retain(|(place, _)| !place.is_empty() && (place.start < kept.start || place.end > kept.end));
+    places.into_iter().map(|(_, name)| name).collect()
 }

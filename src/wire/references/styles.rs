@@ -28,7 +28,9 @@ pub(super) fn takes_every_text(style: Style) -> bool {
 pub(super) fn remedy(style: Style) -> &'static str {
     match style {
         _ if !takes_every_text(style) => "applications would read something else, so put double quotes around it",
-        Style::XmlText | Style::XmlAttribute | Style::XmlCdata => "XML can't have all of its characters",
+        Style::XmlText | Style::XmlAttribute | Style::XmlCdata => {
+            "XML can't have all of its characters, or not beside those around it"
+        }
         _ => "together with the characters around it, applications would read something else",
     }
 }
@@ -36,9 +38,10 @@ pub(super) fn remedy(style: Style) -> &'static str {
 /// Says what helps if a secret stands in a style that doesn't take every text.
 pub(super) fn remedy_for_secret(style: Style) -> &'static str {
     if style == Style::YamlBlock {
-        r#"a secret needs double quotes around the whole value, so write this block as one such string, with \n for a line end and \" for an inner quote"#
+        "a secret needs double quotes around the whole value, so write this block as one such string, with \\n for a line \
+         end and \\\" for an inner quote"
     } else {
-        r#"a secret needs double quotes around the whole value, with \" for an inner quote"#
+        "a secret needs double quotes around the whole value, with \\\" for an inner quote"
     }
 }
 

@@ -334,7 +334,11 @@ fn only_level_7_has_encodings_and_comments_in_json() {
 
 #[test]
 fn each_hazard_is_found_and_no_other() {
-    let value = |name: &str| if name == "x" { Filling::Secret(Some("s ")) } else { Filling::Plain("a://b") };
+    let value = |name: &str| match name {
+        "x" => Filling::Secret(Some("s ")),
+        "y" => Filling::Plain("a://b"),
+        _ => Filling::Plain(""),
+    };
     let url = |line| Some(Hazard::Url(line, "x".into()));
     for (data_id, kind, source, expected) in [
         ("a.YML", Kind::Json, "\"@\"", Some(Hazard::Languages { kind: Kind::Json, extension: Kind::Yaml })),
@@ -350,7 +354,7 @@ fn each_hazard_is_found_and_no_other() {
         ("a.json", Kind::Text, "[\"a://b\",\"@\",\"a://b @\",\"@a://\"]", None),
         ("a.yaml", Kind::Text, "a: \"${nacre.value.y}/@\"", url(1)),
         ("a.yaml", Kind::Text, "a: \"b://${nacre.value.y}${nacre.value.x|url}${nacre.value.x|raw}\"", None),
-        ("a.xml", Kind::Text, "<a>\n p@\n</a>", Some(Hazard::Trimmed("x".into()))),
+        ("a.xml", Kind::Text, "<a>\n p@${nacre.value.z}\n</a>", Some(Hazard::Trimmed("x".into()))),
         ("a.xml", Kind::Text, "<a b='@'>@p</a>", None),
     ] {
         let source = source.replace('@', REFERENCE);

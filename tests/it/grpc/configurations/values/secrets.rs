@@ -131,9 +131,10 @@ async fn keys_are_made_and_replaced_without_a_restart() {
         server.signal("HUP");
         server.wait_for_output(logged);
     };
-    reload(&server, &second, "no longer have the key of these secrets: public/pw");
+    run(&server, "values reseal").refuses(2, "reload the node first");
+    reload(&server, &second, "nacre.secrets.key-file");
+    wait_for_part(PATIENCE, "after a restart: public/pw", || server.fetch("/v1/status").text());
     assert_eq!(server.configuration("a.yaml").text(), "password: \"two\"\n");
-    reload(&server, &format!("{second}{first}"), "have changed keys=2");
     run(&server, "values reseal").is(0, &["Resealed 1 secret."]);
 
     fs::remove_file(&file).unwrap();
@@ -180,7 +181,7 @@ async fn no_change_of_a_gray_release_sends_a_listener_to_a_secret_that_it_may_no
 
 #[test]
 fn a_read_that_lacks_a_right_is_a_failed_lookup() {
-    let site = Site::start_with(&keys(&[OLD_KEY]), &[]);
+    let site = Site::start_with(&format!("{PROPERTIES}{}", keys(&[OLD_KEY])), &[]);
     let app = site.user("app", "app-password", &[(":G:config/a*", "r")]);
     let by =
         |user: &str, line: &str| run(&site.server, &format!("{line} --username {user} --password {user}-password"));
