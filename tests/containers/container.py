@@ -137,7 +137,7 @@ class Container:
     def set_secret(self):
         """Sets a secret by the command, and publishes a configuration that refers to it."""
         self.run("nacre", "values", "set", "password", "--secret", SECRET)
-        self.call("POST", "cs/configs", dataId="login", group="SHOP", content="${nacre.value.password}")
+        self.call("POST", "cs/configs", dataId="login", group="SHOP", content="${nacre.value.password|raw}")
 
     def has_secret(self):
         return self.ask("GET", "/nacos/v1/cs/configs", dataId="login", group="SHOP") == (200, SECRET)

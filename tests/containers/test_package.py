@@ -332,10 +332,11 @@ class Package(unittest.TestCase):
 
     def set_secret(self):
         self.sh("echo open-sesame | nacre values set password --secret")
-        self.sh("curl --fail 127.0.0.1:8848/nacos/v1/cs/configs -d 'dataId=a&group=A&content=${nacre.value.password}'")
+        fields = "dataId=a.txt&group=A&content=${nacre.value.password}"
+        self.sh(f"curl --fail 127.0.0.1:8848/nacos/v1/cs/configs -d '{fields}'")
 
     def has_secret(self):
-        return self.sh("curl --silent '127.0.0.1:8848/nacos/v1/cs/configs?dataId=a&group=A'") == "open-sesame"
+        return self.sh("curl --silent '127.0.0.1:8848/nacos/v1/cs/configs?dataId=a.txt&group=A'") == "open-sesame"
 
     def test_a_secret_needs_no_step_and_survives_a_reinstallation_and_a_purge(self):
         self.check_upgraded()

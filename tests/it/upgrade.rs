@@ -29,7 +29,8 @@ use crate::wait::wait_until;
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
 /// The folders and the levels of the data that no release has written.
-const UNRELEASED: [&str; 5] = ["level-3 3", "level-5 5", "level-6 6", "values 6", "level-7 7"];
+const UNRELEASED: [&str; 6] = ["level-3 3", "level-5 5", "level-6 6", "values 6", "level-7 7", PREVIOUS_TEXTS];
+const PREVIOUS_TEXTS: &str = "previous-texts 7";
 /// The key of the secrets in all archives, with its line end.
 const SECRETS_KEY: &str = include_str!("../upgrade/secrets-key.txt");
 /// This is the highest value of `nacre.restore.max-downtime-ms`. The archives can become older than that.
@@ -321,6 +322,20 @@ fn outside_users_keep_their_tokens_and_roles() {
             let token = &archive.expected.outsiders[user];
             assert_eq!(targets.map(|target| reread(&server, token, target).is_ok()), allowed, "{user}");
         }
+    }
+}
+
+#[test]
+fn stored_previous_texts_can_be_brought_back() {
+    for archive in archives_of([PREVIOUS_TEXTS].into_iter(), "killed") {
+        let server = archive.start(YEAR_MS, |home| archive.copy_data(0, home));
+        let token = archive.check_logins(&server);
+        for name in ["rotated", "gone"] {
+            replay(&server, &token, "POST", &format!("/nacos/v1/cs/values/undo?namespaceId=guarded&name={name}"))
+                .unwrap();
+        }
+        let filled = reread(&server, &token, "/nacos/v1/cs/configs?tenant=guarded&group=ODD_GROUP&dataId=encoded.json");
+        assert_eq!(filled.unwrap(), json!(["amqp://shop:p%2B1@queue"]));
     }
 }
 

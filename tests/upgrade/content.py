@@ -284,15 +284,15 @@ def refer(node):
         "filled.yaml": f'a: "{both}" # ${{nacre.value.gone}}\nb: ${{nacre.value.port}}',
         "filled.json": f'["{both}", ${{nacre.value.port}}]',
         "filled.toml": f'a = "{both}"',
-        "filled.xml": f'<a b="{both}">{both}<![CDATA[{both}]]></a>',
+        "filled.xml": f'<a b="{both}">{both}.<![CDATA[{both}.]]></a>',
         "filled.properties": f"a={both}",
-        "filled": both,
+        "filled.txt": both,
     }
     for data_id, text in texts.items():
         publish(node, LATE, data_id, text)
-    publish(node, LATE, "filled", "${nacre.value.secret}", tag="blue")
+    publish(node, LATE, "filled.txt", "${nacre.value.secret}", tag="blue")
     node.set_value("secret", f" {ODD_TEXT}", namespaceId=LATE)
-    keys = [config_key(LATE, data_id) for data_id in texts] + [{**config_key(LATE, "filled"), "tag": "blue"}]
+    keys = [config_key(LATE, data_id) for data_id in texts] + [{**config_key(LATE, "filled.txt"), "tag": "blue"}]
     # Unlike `/v1`, this route answers with JSON whatever the text is.
     reads = [target("cs/config", namespaceId=LATE, **key).replace("/v1/", "/v2/") for key in keys]
     return [target("cs/values", namespaceId=LATE), *reads]
@@ -368,7 +368,9 @@ def keep_previous_texts(node):
     }
     for data_id, source in sources.items():
         publish(node, GUARDED, data_id, source)
-    return [target("cs/configs", **config_key(GUARDED, data_id)) for data_id in sources]
+    # Unlike `/v1`, this route answers with JSON whatever the text is.
+    reads = [target("cs/config", namespaceId=GUARDED, **config_key(GUARDED, data_id)) for data_id in sources]
+    return [read.replace("/v1/", "/v2/") for read in reads]
 
 
 def guard(node):

@@ -223,7 +223,38 @@ class Deleter:
         return f"{self.deletions} deletions"
 
 
+class Keeper:
+    """The keeper publishes texts again that only 0.8.0 accepts as new ones. Applications must always get the same."""
+
+    # Each data ID has its type, its source and what applications get.
+    TEXTS = (
+        ("typed.yaml", "properties", "a: ${nacre.value.odd}", "a: \\u00E9 #1"),
+        ("slip.yaml", "yaml", "a: ${nacre.values.odd}", "a: ${nacre.values.odd}"),
+    )
+
+    def __init__(self, nodes):
+        self.nodes = nodes
+        self.steps = []
+        self.checks = 0
+        eventually(lambda: nodes[0].set_value("odd", "é #1", namespaceId=NAMESPACE))
+        eventually(self.check_at, nodes[0])
+
+    def check(self):
+        for node in self.nodes:
+            eventually(self.check_at, node)
+
+    def check_at(self, node):
+        for data_id, kind, source, filled in self.TEXTS:
+            publish(node, data_id, source, type=kind)
+            text = node.call("GET", "cs/configs", **key_of(data_id))
+            that(text == filled, f"{node.home.name} delivers {text} as {data_id}")
+        self.checks += 1
+
+    def __str__(self):
+        return f"{self.checks} reads of unchanged texts"
+
+
 def writers(nodes, occupied):
     """Returns all writers. The service `occupied` must always have a persistent instance."""
     counters = [Counter(nodes, "by-md5", read_with_md5), Counter(nodes, "by-token", read_with_token)]
-    return [*counters, Updater(nodes), Deleter(nodes, occupied)]
+    return [*counters, Updater(nodes), Deleter(nodes, occupied), Keeper(nodes)]

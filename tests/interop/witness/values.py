@@ -43,7 +43,7 @@ def takes(node, name, text):
 class Application:
     def __init__(self, client):
         self.client = client
-        self.texts = OF_SPRING if client == "spring" else {client: REFERENCE}
+        self.texts = OF_SPRING if client == "spring" else {client: REFERENCE.replace("}", "|raw}")}
         self.program = Program()
 
     async def starts(self, command, node, home):
