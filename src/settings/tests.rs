@@ -469,6 +469,7 @@ fn the_shipped_file_without_its_comment_marks_changes_nothing() {
     let config = Config::load(&flags(&home), []).unwrap();
     assert_eq!([config.warnings.as_slice(), &config.unused], [[] as [&str; 0]; 2]);
     let (home, data_dir, log) = (empty.home.clone(), empty.data_dir.clone(), empty.log.clone());
-    let same = Config { home, data_dir, log, settings: vec![], ..config };
+    assert_eq!(config.key_file.path, config.home.join("conf/secrets.key"));
+    let same = Config { home, data_dir, log, key_file: empty.key_file.clone(), settings: vec![], ..config };
     assert_eq!(same, Config { settings: vec![], ..empty });
 }

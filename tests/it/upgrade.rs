@@ -24,7 +24,7 @@ use crate::grpc::client::Client;
 use crate::program::{nacre, succeed};
 use crate::requests::Requests;
 use crate::server::{Server, is_under_wine};
-use crate::wait::wait_until;
+use crate::wait::{wait_for_value, wait_until};
 
 const LIMIT: Duration = Duration::from_secs(60);
 const ARCHIVES: [&str; 3] = ["stopped", "killed", "cluster"];
@@ -299,8 +299,12 @@ fn a_journal_keeps_its_entries_and_its_lists() {
         let past =
             reread(&server, &token, &format!("/nacos/v1/journal/instances?{service}&at={}", first["timeMs"])).unwrap();
         assert!(past["hosts"][0].is_object() || past["disabled"][0].is_object(), "{past}");
-        let troubles = archive.expected.journal.iter().filter(|entry| entry["kind"] == "trouble").cloned().collect();
-        assert_eq!(entries("kind=trouble"), Value::Array(troubles));
+        let troubles: Vec<_> =
+            archive.expected.journal.iter().filter(|entry| entry["kind"] == "trouble").cloned().collect();
+        // Where an earlier program has stored a secret under a name without a format, the upgrade raises one alert.
+        let has_hazard = archive.expected.answers.keys().any(|target| target.ends_with("dataId=filled"));
+        wait_for_value(LIMIT, "the alert", has_hazard, || entries("kind=trouble")[0]["name"] == "misread-values");
+        assert_eq!(entries("kind=trouble").as_array().unwrap()[usize::from(has_hazard)..], troubles);
     });
     assert!(checked.count() >= 2);
 }

@@ -357,7 +357,7 @@ def guard_configurations(node):
 
 
 def keep_previous_texts(node):
-    """Leaves previous texts, and references that need format level 7. Returns the requests that show the filled texts."""
+    """Leaves previous texts, and references that need format level 7. Returns the requests that show them."""
     node.set_value("rotated", "p+1", secret=True, namespaceId=GUARDED)
     node.set_value("rotated", "p&2", namespaceId=GUARDED)
     node.set_value("gone", "plain", namespaceId=GUARDED)

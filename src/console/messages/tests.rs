@@ -15,12 +15,13 @@ fn code_in(folder: &Path) -> String {
             code.extend(std::fs::read_to_string(path).unwrap().split("\\\n").map(str::trim_start));
         }
     }
-    code.replace("\\\"", "\"").replace("\\\\", "\\")
+    code
 }
 
 #[test]
 fn each_template_is_of_a_message_that_the_code_has() {
     let code = code_in(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/src")));
+    let code = code.replace("\\\"", "\"").replace("\\\\", "\\");
     let is_missing = |template: &&str| {
         let longest = template.split(['{', '}']).max_by_key(|literal| literal.len()).unwrap();
         memchr::memmem::find(code.as_bytes(), longest.as_bytes()).is_none()

@@ -240,7 +240,9 @@ impl fmt::Display for Hazard {
                  {PREFIX}{name}|raw}} if it needs no encoding"
             ),
             // The cause would tell something about the secret.
-            Self::Trimmed(name) => Flaw::Secrets(vec![name.clone()]).fmt(f),
+            Self::Trimmed(name) => {
+                write!(f, "applications can't read the secret {name} exactly here; choose another text for it")
+            }
             Self::Slip(line) => write!(
                 f,
                 "line {line}: this is nearly a reference; write it as {PREFIX}NAME}} without blanks, also for a secret"

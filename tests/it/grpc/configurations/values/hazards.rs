@@ -69,7 +69,7 @@ fn a_change_of_a_value_brings_no_hazard() {
     run(&server, "values set host amqp://db").is(0, &[]);
     assert_eq!(server.configuration("a.yaml").text(), "a: \"amqp://db/a%2Bb/a+b\"");
     server.publish("a.xml", "<a>${nacre.value.pw}</a>");
-    set(server.address(), "pw", "blank ").expect_refusal(400, "a.xml: the text can't be filled with the secret pw");
+    set(server.address(), "pw", "blank ").expect_refusal(400, "a.xml: applications can't read the secret pw");
 }
 
 #[test]
