@@ -191,7 +191,8 @@ class Deleter:
         number = next(self.numbers)
         name = f"brief-{number}"
         self.uncertain.add(name)
-        creating.call("POST", "ns/service", **self.GROUP, serviceName=name)
+        # A node removes an empty service with the default settings after some minutes, which a slow run can take.
+        creating.call("POST", "ns/service", **self.GROUP, serviceName=name, metadata={"kept": "yes"})
         if number % 10 == 0:
             self.kept.add(name)
         else:
