@@ -68,7 +68,7 @@ struct Present<'k> {
     key: &'k ValueKey,
     value: Option<Known>,
     previous: Option<Arc<Value>>,
-    /// This covers both, and all that a new text is checked against.
+    /// This covers the value, its previous text, and all that a new text is checked against.
     guard: Guard,
 }
 

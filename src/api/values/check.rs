@@ -156,7 +156,7 @@ pub(in crate::api) async fn approve<'a>(
     Ok(Approval { read, growth, _turn: turn })
 }
 
-/// What sources are held to.
+/// Says which flaws of a source refuse a publication, and how much room there is.
 #[derive(Clone, Copy)]
 struct Rules {
     takes_flaws: bool,

@@ -22,7 +22,7 @@ use crate::registry::Configurations;
 use crate::wire::references::hazards;
 use crate::wire::syntax;
 
-/// Whether all members know the references with which people avoid a hazard.
+/// Whether all members know `|url` and `|raw`. Until then, a refusal would ask for what people can't write yet.
 pub(in crate::api) fn can_be_avoided(app: &App) -> bool {
     app.members.require_level(ENCODINGS).is_ok()
 }

@@ -31,7 +31,7 @@ pub(crate) async fn all(app: &App, by: &Publisher) -> Result<Resealed> {
     Ok(done)
 }
 
-/// Reseals a value and its previous text, as far as the node has their keys. Returns whether the value was among that.
+/// Reseals a value and its previous text, as far as the node has their keys. Returns whether the value has changed.
 async fn one(app: &App, by: &Publisher, key: &ValueKey, first: KeyId) -> Result<bool> {
     current::require(app).await?;
     let _turn = app.values.turn.write().await;
